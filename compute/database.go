@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/tracing"
@@ -69,6 +70,7 @@ type Invocation struct {
 	Event   []byte      // JSON
 	Trigger value.Value // the value that the function sees as its trigger property
 	Depth   int         // of the messages that the function publishes; see consumer.Depth
+	Subject string      // the data subject of the message; may be empty
 }
 
 // Env is what the runners of one fabric work with.
@@ -89,6 +91,14 @@ type Env struct {
 	Tracer     *tracing.Tracer // nil while tracing is off
 
 	CheckGrowth func() error // fails while the tenant stores so much that state must not grow; nil for no limit
+}
+
+// Loggable returns what the log may show of an error about a message. In a region that is only the code, because erasure cannot reach the log.
+func (e Env) Loggable(err error) any {
+	if e.Fabric.Scope.Region != "" {
+		return errcode.From(err).Code
+	}
+	return err
 }
 
 // Consumer returns a consumer of a stream of the fabric. The parameters are its fields.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
@@ -103,6 +104,11 @@ func (s *Supervisor) Run(ctx context.Context) {
 	wake := make(chan struct{}, 1)
 	wake <- struct{}{} // for the first listing
 	defer s.cfg.Fabric.Observers().Watch(s.cfg.Definitions, wake)()
+	if s.cfg.Fabric.Scope.Region != "" {
+		var watch sync.WaitGroup
+		defer watch.Wait()
+		watch.Go(func() { scope.WatchParent(ctx, s.cfg.Clock, s.cfg.Fabric, s.cfg.Definitions, wake) })
+	}
 	defer s.stopExcept(nil)
 	retry := s.cfg.Clock.Timer(s.cfg.Backoff.Min)
 	defer retry.Stop()

@@ -94,6 +94,9 @@ func recordDeadLetterSources(ctx context.Context, e compute.Env) {
 func startViews(h *hosted) (stop func()) {
 	views := matview.New(upkeepConfig(h))
 	h.views.Store(views)
+	if h.fabric.Scope.Region != "" {
+		views.FollowParent(h.notifyViews)
+	}
 	h.notifyViews()
 	return views.Close
 }

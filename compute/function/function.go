@@ -6,6 +6,7 @@
 //   - A version is immutable: its id is a hash of all that is deployed. If a function is deployed at two locations at the
 //     same moment, all locations end up with one of the two versions, never a mixture.
 //   - A function keeps its last 10 versions. A rollback writes only the id of the version.
+//   - Reads in a region give the functions and secrets of its parent.
 //
 // # Shapes
 //
@@ -32,6 +33,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
@@ -273,7 +275,12 @@ func remove(f *Function) []fabric.Write {
 }
 
 // read returns a document. A missing collection counts as a missing document.
-func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (value.Value, bool, error) {
+func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (_ value.Value, _ bool, err error) {
+	if collection != Schedules { // a region has its own, for its timers
+		if fab, err = scope.Definitions(fab); err != nil {
+			return value.Null(), false, err
+		}
+	}
 	doc, found, err := fab.Get(ctx, collection, key)
 	if fabric.CodeOf(err) == fabric.CollectionNotFound || err == nil && !found {
 		return value.Null(), false, nil
@@ -342,13 +349,17 @@ func (f *Function) Code(ctx context.Context, fab *fabric.Fabric) (c Code, err er
 
 // scan visits the documents of a collection of this package in the order of their keys.
 func scan(fab *fabric.Fabric, collection, after string, visit func(key string, doc value.Value) bool) error {
+	fab, err := scope.Definitions(fab)
+	if err != nil {
+		return err
+	}
 	if _, ok := fab.Collection(collection); !ok {
 		return nil
 	}
 	v := fab.View()
 	defer func() { _ = v.Close() }()
 	var decodeErr error
-	err := v.Each(collection, after, false, func(d fabric.Document) bool {
+	err = v.Each(collection, after, false, func(d fabric.Document) bool {
 		content, err := d.Value()
 		if decodeErr = err; err != nil {
 			return false

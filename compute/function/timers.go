@@ -29,9 +29,10 @@ func MakeTimers(ctx context.Context, fab *fabric.Fabric) error {
 
 // Timer is a one-shot timer of a function.
 type Timer struct {
-	ID    string
-	Due   int64 // Unix milliseconds
-	Value value.Value
+	ID      string
+	Due     int64 // Unix milliseconds
+	Value   value.Value
+	Subject string // the data subject whose erasure removes it; may be empty
 }
 
 // TimersOf returns the key prefix of a function's timers.
@@ -43,8 +44,11 @@ func TimersOf(name string, created int64) string {
 // overdue timer starts now.
 func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 	t.ID = fmt.Sprintf("%014d-%016x", t.Due, random)
-	return fabric.NewWrite(fabric.Insert, Timers, TimersOf(f.Name, f.Created)+t.ID,
-		value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerRetention)}))
+	doc := value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerRetention)})
+	if t.Subject != "" {
+		doc = doc.With("subject", value.String(t.Subject))
+	}
+	return fabric.NewWrite(fabric.Insert, Timers, TimersOf(f.Name, f.Created)+t.ID, doc)
 }
 
 // IsTimerID reports whether id can belong to a timer with this due time.

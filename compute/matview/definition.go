@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -21,9 +22,10 @@ const (
 
 // Definition is the replicated part of a materialized query.
 type Definition struct {
-	Query   string             `json:"query"`
-	User    string             `json:"user,omitempty"` // the user who defined it
-	Indexes []fabric.IndexSpec `json:"-"`
+	Query     string             `json:"query"`
+	User      string             `json:"user,omitempty"`      // the user who defined it
+	Placement *region.Placement  `json:"placement,omitempty"` // of the rows; nil unless the query reads placed collections
+	Indexes   []fabric.IndexSpec `json:"-"`
 }
 
 // tag returns a marker that is stored with the collections of a query, to tell them from those of an earlier definition.
@@ -33,7 +35,7 @@ func (d *Definition) tag() string {
 }
 
 func (d *Definition) owns(coll *fabric.Collection) bool {
-	return coll.Extra[schema.ExtraMaterialized] == d.tag()
+	return coll.Extra[schema.ExtraMaterialized] == d.tag() && coll.Extra[schema.ExtraPlacement] == d.placement()
 }
 
 // QueryOf returns the query whose rows a collection holds.

@@ -220,7 +220,7 @@ func (v *view) result(ctx context.Context) (map[string]value.Value, map[string]b
 			return nil, nil, err
 		}
 		for _, row := range list {
-			key := keys.Next(row)
+			key := materialized.RegionKey(v.fabric.Scope.Region, keys.Next(row))
 			row = materialized.Row(row)
 			if bytes += len(key) + row.Memory(); len(out) == maxResultRows || bytes > maxResultBytes {
 				return nil, nil, fmt.Errorf("the result has more than %d rows or %d MiB, which is the most for a query that runs again as a whole: add FILTER or LIMIT",

@@ -60,6 +60,10 @@ func (v *view) run() {
 		return
 	}
 	maintain := func(ctx context.Context) (err error) {
+		if v.definition.Placement != nil && v.fabric.Scope.Region == "" {
+			return v.runInParent(ctx)
+		}
+		err = v.checkCopied()
 		// The view starts over when a snapshot has replaced the fabric, or the source has changed its kind.
 		for ctx.Err() == nil && (err == nil || fabric.CodeOf(err) == fabric.HistoryGone) {
 			incremental, reason := v.mode()
@@ -99,7 +103,7 @@ func (v *view) mode() (incremental bool, reason string) {
 // unreadable reports whether materialized queries must not read a collection.
 func (v *view) unreadable(collection string) bool {
 	coll, exists := v.fabric.Collection(collection)
-	return v.views.cfg.Hidden(collection) || exists && coll.Derived
+	return v.views.cfg.Hidden(collection) || exists && (coll.Derived || coll.Placement != nil && v.fabric.Scope.Region == "")
 }
 
 // maxSkipped is how many skipped documents and rows a view records.
@@ -140,6 +144,9 @@ func (v *view) ensureCollection(ctx context.Context) (id fabric.TableID, err err
 	if _, exists := v.fabric.Collection(v.name); !exists {
 		spec := fabric.CollectionSpec{Name: v.name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
 			Extra: map[string]string{schema.ExtraMaterialized: v.definition.tag()}}
+		if v.definition.Placement != nil {
+			spec.Extra[schema.ExtraPlacement] = v.definition.placement()
+		}
 		if _, err := v.fabric.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
 			return id, err
 		}

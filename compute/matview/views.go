@@ -23,11 +23,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -61,6 +63,7 @@ type Views struct {
 	watches      livequery.Dispatchers
 	schema       atomic.Pointer[schema.Schema]     // as of the last Notify
 	catalogue    atomic.Pointer[fabric.Collection] // in that schema
+	built        atomic.Pointer[fabric.Collection] // the last catalogue for which Unbuilt was empty
 	groups       atomic.Uint64                     // counts durable commit groups
 	dirty        chan struct{}                     // holds an element when the catalogue has changed
 	ctx          context.Context
@@ -106,7 +109,11 @@ func (v *Views) Notify() {
 	if v.schema.Swap(all) == all {
 		return
 	}
-	catalogue, _ := all.Collection(Catalogue)
+	parent, err := scope.Definitions(v.cfg.Fabric)
+	if err != nil {
+		return // FollowParent notifies when the parent is back
+	}
+	catalogue, _ := parent.Collection(Catalogue)
 	same := v.catalogue.Swap(catalogue) == catalogue
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -168,11 +175,15 @@ func (v *Views) reconcile() (done bool) {
 	if err != nil {
 		v.cfg.Log.Warn("a materialized query hides the documents of a collection with the same name", "fabric", v.cfg.Fabric.Name(), "error", err)
 	}
-	defined, done := Definitions(v.cfg.Fabric), err == nil
+	done = err == nil
+	defined, err := v.defined()
+	if err != nil {
+		return false
+	}
 	v.mu.Lock()
 	var ended []*view
 	for name, w := range v.open {
-		if d, ok := defined[name]; !ok || d.Query != w.definition.Query {
+		if d, ok := defined[name]; !ok || d.Query != w.definition.Query || d.placement() != w.definition.placement() {
 			w.stop()
 			ended = append(ended, w)
 			delete(v.open, name)
@@ -246,11 +257,12 @@ func (v *Views) State(name string) (State, bool) {
 // Behind reports whether Await would wait for a materialized query.
 func (v *Views) Behind(name string) bool {
 	w := v.find(name)
-	return w != nil && w.status.behind(v.cfg.Fabric.NewestOrder())
+	return w != nil && w.status.behind(v.cfg.Fabric.NewestOrder()) || slices.Contains(v.Unbuilt(), name)
 }
 
 // AllBehind lists the materialized queries that Await would wait for.
 func (v *Views) AllBehind() (names []string) {
+	names = v.Unbuilt()
 	newest := v.cfg.Fabric.NewestOrder()
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -263,11 +275,16 @@ func (v *Views) AllBehind() (names []string) {
 }
 
 // Await returns when the rows of the named queries include all that was durable here at the time of the call. It does not wait
-// for a query that is in its first build, needs full refreshes, or has failed.
+// for a query that is in its first build outside a region, needs full refreshes, or has failed.
 func (v *Views) Await(ctx context.Context, names []string) error {
 	core := v.cfg.Fabric.Core()
 	newest := v.cfg.Fabric.NewestOrder()
 	for _, name := range names {
+		if slices.Contains(v.Unbuilt(), name) {
+			if err := v.AwaitBuilt(ctx, name); err != nil {
+				return err
+			}
+		}
 		if w := v.find(name); w != nil {
 			if err := w.status.awaitOrder(ctx, core, newest); err != nil {
 				return err
@@ -281,9 +298,10 @@ func (v *Views) Await(ctx context.Context, names []string) error {
 func (v *Views) AwaitBuilt(ctx context.Context, name string) error {
 	for {
 		w, changed := v.findAndWatch(name)
-		d, defined := Definitions(v.cfg.Fabric)[name]
+		all, err := v.defined()
+		d, defined := all[name]
 		if !defined {
-			return nil
+			return err
 		}
 		if w != nil && w.definition.Query == d.Query {
 			return w.status.awaitBuilt(ctx)

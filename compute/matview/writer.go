@@ -76,6 +76,7 @@ func openWriter(v *view, id fabric.TableID) (*writer, error) {
 }
 
 func (w *writer) write(key string, text []byte) {
+	key = materialized.RegionKey(w.view.fabric.Scope.Region, key)
 	switch {
 	case !w.checkpoint.Staging:
 		w.addPending(key, text)

@@ -240,7 +240,7 @@ func (s *Sender) Failed(ctx context.Context, m stream.LeasedMessage, cause error
 	}
 	m.Failed = uint16(attempt - 1) // the fault counts the attempts of earlier copies too
 	if fn != nil {
-		s.Env.Log.Warn("a request of a function cannot be sent", "function", s.Name, "message", stream.MessageID(&m.Message), "error", cause)
+		s.Env.Log.Warn("a request of a function cannot be sent", "function", s.Name, "message", stream.MessageID(&m.Message), "error", s.Env.Loggable(cause))
 		return s.Consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultOrigin()...)
 	}
 	reason := cause.Error()

@@ -58,7 +58,7 @@ func attemptOf(m *stream.LeasedMessage) int {
 func Copy(m *delivery.Message, attempts int) consumer.Message {
 	properties := value.Object(value.Member{Name: idProperty, Value: value.String(RequestID(m))},
 		value.Member{Name: attemptsProperty, Value: value.String(strconv.Itoa(attempts))})
-	return consumer.Message{Properties: properties, Value: consumer.Content(m.Payload, true).Value, Depth: consumer.Depth(m)}
+	return consumer.Message{Key: string(m.Key), Properties: properties, Value: consumer.Content(m.Payload, true).Value, Depth: consumer.Depth(m)}
 }
 
 // retry arranges the next attempt.

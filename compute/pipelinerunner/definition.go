@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
@@ -14,7 +15,8 @@ import (
 // Collection holds the definitions of a fabric's pipelines:
 //
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
-//	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS"}
+//	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS",
+//	      "placed": STREAM}
 //
 // Empty members are omitted. Definition explains each of them.
 const Collection = reserved.Pipelines
@@ -32,6 +34,7 @@ type Definition struct {
 	Stopped          bool   // messages wait for the pipeline
 	Locations        string // the comma-separated locations that may run it; empty for all
 
+	placedInput string // the input of a regional pipeline; empty for others
 	stream      string // the stream of the subscription, when that is not the first input
 	id          string // differs each time that the pipeline is created; empty when needsID is false
 	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
@@ -69,7 +72,7 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 // optionalStrings maps the names of the optional string members of the document to their fields.
 func (d *Definition) optionalStrings() map[string]*string {
 	return map[string]*string{"stream": &d.stream, "id": &d.id, "starts": &d.starts, "locations": &d.Locations, "sends": &d.formerSinks, "unnamed": &d.legacyFingerprint,
-		"created": &d.created, "outbox": &d.outboxSince}
+		"created": &d.created, "outbox": &d.outboxSince, "placed": &d.placedInput}
 }
 
 // Document returns the stored form of the definition.
@@ -122,6 +125,15 @@ func List(f *fabric.Fabric) ([]Definition, error) {
 	return list(v)
 }
 
+// Defined is List for a fabric or a region, whose definitions are those of its parent.
+func Defined(f *fabric.Fabric) ([]Definition, error) {
+	f, err := scope.Definitions(f)
+	if err != nil {
+		return nil, err
+	}
+	return List(f)
+}
+
 func list(v *fabric.View) (all []Definition, err error) {
 	if _, exists := v.Collection(Collection); !exists {
 		return nil, nil
@@ -133,8 +145,12 @@ func list(v *fabric.View) (all []Definition, err error) {
 	return all, err
 }
 
-// Find returns the definition with a name, or nil.
+// Find returns the definition with a name, or nil. For a region it reads the parent.
 func Find(f *fabric.Fabric, name string) (*Definition, error) {
+	f, err := scope.Definitions(f)
+	if err != nil {
+		return nil, err
+	}
 	v := f.View()
 	defer closeView(v)
 	return find(v, name)

@@ -25,6 +25,12 @@ type Output struct {
 	maxMessageBytes int
 	batches         []outputBatch
 	traffic         stepTraffic
+
+	// Only a step in a region has these.
+	region        *regionStep
+	exports       []fabric.Write // to the outbox
+	subject       string         // the data subject of the current row or event; may be empty
+	subjectClosed bool
 }
 
 // outputBatch holds the messages of a step for one stream.
@@ -37,7 +43,7 @@ type outputBatch struct {
 
 // output turns a result into writes and messages. messages are those of the step's events.
 func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.Message) *Output {
-	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes}
+	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes, region: p.region}
 	var properties []byte
 	depth := -1
 	for i := range r.Rows {
@@ -45,12 +51,13 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 		if hasLostStream(v, row) {
 			continue
 		}
+		out.about(v, nil, row.Text)
 		if row.Depth >= consumer.MaxDepth {
 			p.run.Faults++
 			out.loopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
 			continue
 		}
-		if row.Into.Table {
+		if row.Into.Table && !p.region.exports(row) {
 			if w := documentWrite(row); row.Refused == nil {
 				out.Writes = append(out.Writes, w)
 			} else {
@@ -70,14 +77,18 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 	}
 	for _, f := range r.Faults {
 		if f.Event < 0 {
+			out.about(v, nil, nil)
 			out.fault(f.Depth, f.Err.Error())
 			continue
 		}
+		out.about(v, messages[f.Event].Key, messages[f.Event].Payload)
 		out.fault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
 	}
 	if late := p.program.plan.Program.Late; late != "" {
 		for _, i := range r.Late {
-			out.publishLate(late, messages[i])
+			if out.about(v, messages[i].Key, nil); !out.subjectClosed {
+				out.publishLate(late, messages[i])
+			}
 		}
 	}
 	return out
@@ -177,9 +188,13 @@ func (o *Output) fault(depth uint8, reason string, details ...value.Member) {
 	if depth > consumer.MaxDepth {
 		return
 	}
+	key := fmt.Appendf(nil, "%.254s", o.subject)
+	if o.subjectClosed {
+		key, reason, details = nil, consumer.ClosedSubject, nil
+	}
 	message := func(reason string, members []value.Member) *codec.Message {
 		members = append(members, value.Member{Name: "error", Value: value.String(reason)}, value.Member{Name: "pipeline", Value: value.String(o.pipeline)})
-		return &codec.Message{Properties: nextDepth(depth), Payload: value.AppendJSON(nil, value.Object(members...)), JSON: true}
+		return &codec.Message{Key: key, Properties: nextDepth(depth), Payload: value.AppendJSON(nil, value.Object(members...)), JSON: true}
 	}
 	if o.publish(o.pipeline+FaultsSuffix, message(reason, details)) != nil {
 		o.add(o.pipeline+FaultsSuffix, message(fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), nil))

@@ -31,6 +31,7 @@ type Processor struct {
 	cursor  *Cursor
 	tables  StateTables
 	inputs  []*input
+	region  *regionStep // of the current step
 
 	stored   record // as it was last committed, or inherited
 	inherits bool   // stored is the record of the previous incarnation

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -72,6 +73,9 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 		if run, err = adopt(earlier, stored); !errors.Is(err, flow.ErrState) {
 			return run, true, err
 		}
+	}
+	if p.def.Regional() { // its state can arrive before its definition
+		return nil, false, errcode.Fail(errcode.RegionUnreachable, "another member has run a program that this location does not have yet; if that persists, drop the pipeline and deploy it again")
 	}
 	p.log.Warn("the windows and totals of a pipeline begin again: no program is known that has stored them", "pipeline", p.def.Name)
 	return nil, true, flow.ErrState

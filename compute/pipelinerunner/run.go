@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
@@ -21,6 +24,9 @@ type pipelineRun struct {
 	program *Program
 	core    *fabric.Core  // the core whose batch numbers the processors hold
 	wake    chan struct{} // holds one element when the next step should not wait
+
+	checked *schema.Schema                      // of the parent, when global was computed
+	global  map[*pipeline.Stream]export.Content // Definition.globalTargets
 }
 
 // runPipeline implements compute.Task.Run for a definition.

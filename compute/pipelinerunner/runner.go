@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -23,6 +24,8 @@ type Config struct {
 	compute.Env
 	// EnsureTarget creates a stream or collection of a program unless it exists, within the limits of the tenant.
 	EnsureTarget func(ctx context.Context, target *pipeline.Stream) error
+	// Subscribe declares the subscription of a pipeline's input in a region.
+	Subscribe func(ctx context.Context, d *Definition, plan *flow.Plan, from string) error
 	// RoundTrip estimates the delay between two members. It has to give the same result at all locations.
 	RoundTrip func(a, b *member.Member) time.Duration
 }
@@ -70,6 +73,9 @@ func (r *Runner) BlockedReason(f *fabric.Fabric, d *Definition) string {
 
 // tasks lists what the supervisor has to run for the stored definitions.
 func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
+	if r.cfg.Fabric.Scope.Region != "" {
+		return r.regionTasks()
+	}
 	all, err := List(r.cfg.Fabric)
 	r.prunePlans(all)
 	for _, d := range all {
@@ -85,7 +91,7 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 // pipelineTask runs a pipeline. One that is stopped or limited to other locations has a task too, so that it is cleaned up when it is dropped.
 func (r *Runner) pipelineTask(d Definition) compute.Task {
 	run := func(ctx context.Context, healthy func()) error {
-		if d.Stopped || !d.RunsAt(r.cfg.Location) {
+		if d.Stopped || d.Regional() || !d.RunsAt(r.cfg.Location) {
 			return nil
 		}
 		return runPipeline(ctx, &r.cfg, &d, healthy)

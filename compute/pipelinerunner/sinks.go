@@ -23,6 +23,12 @@ import (
 
 // publishRow publishes a row to its stream, or to the stream behind its sink. m is the row as a message.
 func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) error {
+	if o.region.exports(row) {
+		return o.export(row)
+	}
+	if err := o.place(v, row, m); err != nil {
+		return err
+	}
 	sink, doc := &row.Into.Sink, value.Lazy(row.Text)
 	switch sink.Kind {
 	case pipeline.ToLog:
@@ -43,6 +49,9 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 			c, ok := v.Collection(name)
 			return ok && c.Stream != nil && !reserved.Hidden(name)
 		})
+		if c, ok := v.Collection(name); ok && c.Placement != nil {
+			return fmt.Errorf("the stream %s is stored in regions, and the pipeline runs outside them", errcode.Quote(name))
+		}
 		m.Key = []byte(key)
 		return o.publishTopic(name, m)
 	case pipeline.ToHTTP:

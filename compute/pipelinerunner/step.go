@@ -130,16 +130,21 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 	if err != nil {
 		return false, err
 	}
+	if r.processor.region, err = r.beginScope(); err != nil {
+		closeView(v)
+		return false, err
+	}
 	step := flow.Step{Now: r.Clock.WallMs(), Random: r.Rand.Uint64, Find: Tables{View: v}.Find}
 	if writer != nil {
 		writer.attach(&step)
 	}
+	r.processor.region.attach(v, &step)
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
 	size := r.processor.cells.size()
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
-	if scripts.err != nil {
-		return false, scripts.err
+	if err := cmp.Or(r.processor.region.end(), scripts.err); err != nil {
+		return false, err
 	}
 	if out == nil {
 		return more, err
@@ -179,7 +184,7 @@ func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	t := fabric.Transaction{Turn: turn, Messages: out.Messages()}
+	t := fabric.Transaction{Turn: turn, Writes: out.exports, Messages: out.Messages()}
 	if len(t.Messages) > 0 { // one of the streams may have been created again
 		if err := AddSources(ctx, r.Fabric, r.program.def.Name, r.program.plan.Program); err != nil {
 			return stream.CommitError(err)

@@ -8,5 +8,5 @@ import (
 
 // storesDocuments reports whether a step may add to the documents of its tenant. As for clients, only removals are known not to.
 func (o *Output) storesDocuments() bool {
-	return slices.ContainsFunc(o.Writes, func(w fabric.Write) bool { return w.Op != fabric.Remove })
+	return len(o.exports) > 0 || slices.ContainsFunc(o.Writes, func(w fabric.Write) bool { return w.Op != fabric.Remove })
 }

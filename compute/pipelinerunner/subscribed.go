@@ -33,7 +33,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 	if err != nil {
 		return nil, err
 	}
-	name := SubscriptionPrefix + r.program.def.Name
+	name := r.program.def.Subscription()
 	subscription, err := partition.Lookup(log, name)
 	if err != nil {
 		return nil, err

@@ -43,6 +43,7 @@ type TriedFault struct {
 
 // TrialInput is what a trial runs a program with.
 type TrialInput struct {
+	Parent    *fabric.View // has the global tables of a region; may be nil
 	Messages  []TrialMessage
 	Documents value.Value // arrays by table; joins find them in place of the stored documents with the same key
 	View      *fabric.View
@@ -70,7 +71,7 @@ const trialHorizon = 10 * 365 * 24 * int64(time.Hour/time.Millisecond)
 // Run adds what a program makes of messages to the trial. It then lets the time pass until the windows of the program close.
 func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 	messages, run, now := in.Messages, plan.NewTrial(), in.Now
-	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: trialTables{Tables{View: in.View}, in.Documents}.find}
+	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: trialTables{Tables{View: in.View}, in.Documents, in.Parent}.find}
 	var events []flow.Event
 	for i := range messages {
 		m := &messages[i]
@@ -185,7 +186,8 @@ func (t *Trial) add(r flow.Result, first int) {
 // trialTables finds the documents that a trial joins. A table that does not exist is empty.
 type trialTables struct {
 	stored        Tables
-	testDocuments value.Value // documents by table, which take the place of stored ones with the same key
+	testDocuments value.Value  // documents by table, which take the place of stored ones with the same key
+	parent        *fabric.View // TrialInput.Parent
 }
 
 // find implements flow.Step.Find.
@@ -198,6 +200,9 @@ func (t trialTables) find(table, field string, want value.Value, visit func(doc 
 		if actual, _ := doc.Get(field); (field == "" || value.Equal(actual, want)) && !visit(doc) {
 			return true, nil
 		}
+	}
+	if _, here := t.stored.View.Collection(table); !here && t.parent != nil {
+		t.stored.View = t.parent
 	}
 	keyOf := func(doc value.Value) string { key, _ := doc.Get("_key"); return key.Str() }
 	indexed, err = t.stored.Find(table, field, want, func(stored value.Value) bool {

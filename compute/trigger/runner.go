@@ -58,7 +58,7 @@ func storedTriggers(env compute.Env) (triggers []*trigger, subscriptions map[com
 // tasks lists the tasks. Their names cannot collide, because the name of a function has neither a slash nor a space.
 func (r *runner) tasks(context.Context) ([]compute.Task, error) {
 	tasks, current := r.reportTasks(), r.env.Fabric.Schema()
-	if _, exists := r.env.Fabric.Collection(function.Collection); !exists {
+	if _, exists := r.env.Fabric.Collection(function.Collection); !exists && !r.inRegion() {
 		return tasks, nil
 	}
 	triggers, needed, err := storedTriggers(r.env)
@@ -72,7 +72,11 @@ func (r *runner) tasks(context.Context) ([]compute.Task, error) {
 		r.schema, r.needed, r.revision = current, needed, r.revision+1
 	}
 	sources := func(ctx context.Context, _ func()) error { return recordSources(ctx, r.env.Fabric, triggers) }
-	return append(tasks, compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}, compute.Task{Name: "sources of streams", Version: r.revision, Run: sources}), nil
+	sweep := compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}
+	if r.inRegion() {
+		sweep.Version, sweep.Run = r.revision, r.sweepRegion
+	}
+	return append(tasks, sweep, compute.Task{Name: "sources of streams", Version: r.revision, Run: sources}), nil
 }
 
 // tasksOf returns the tasks of a trigger: its consumers, and the clock that publishes its messages if it has one.
@@ -95,6 +99,9 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		}
 		add("/requests/expired", t.every(outbox.ExpiredInterval, t.reportExpired))
 		tasks[len(tasks)-1].Cleanup = t.forgetExpired
+	}
+	if r.inRegion() {
+		return tasks // sweepRegion removes the subscription
 	}
 	tasks[0].Cleanup = func(ctx context.Context) error { return r.removeUnless(ctx, r.needed, t.subscription()) }
 	return tasks

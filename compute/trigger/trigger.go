@@ -19,6 +19,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
@@ -72,7 +73,7 @@ func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
 	exists := func(collection string) bool { _, ok := env.Fabric.Collection(collection); return ok }
 	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
 	hasTimers := exists(function.Timers) && exists(timers) // without the collection, a stream of that name belongs to a user
-	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) {
+	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) && scope.Reads(env.Fabric, fn.Stream) {
 		add(ofStream, fn.Stream, fn.Since)
 	}
 	if exists(requests) && !(fn.Stream == requests && fn.Since == fn.Created) {
@@ -199,7 +200,8 @@ func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (com
 	if depth > consumer.MaxDepth {
 		return compute.Invocation{}, errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}
-	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth}, nil
+	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth,
+		Subject: scope.Subject(h.env.Fabric.Scope.Region, string(m.Key))}, nil
 }
 
 func (h handler) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {
@@ -210,7 +212,7 @@ func (h handler) Failed(ctx context.Context, m stream.LeasedMessage, cause error
 	if int(m.Failed)+1 < fn.Attempts {
 		return consumer.Retry(&m, 0)
 	}
-	h.env.Log.Warn("a function cannot handle a message", "function", fn.Name, "stream", h.consumer.Stream, "message", stream.MessageID(&m.Message), "error", cause)
+	h.env.Log.Warn("a function cannot handle a message", "function", fn.Name, "stream", h.consumer.Stream, "message", stream.MessageID(&m.Message), "error", h.env.Loggable(cause))
 	return h.consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultOrigin()...)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
@@ -98,7 +99,7 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 			err = ctx.Err() // a cancelled pull returns no messages
 		case errcode.From(err).Code != errcode.SubscriptionNotFound:
 			return nil, err
-		case c.Clock.WallMs() < c.Since+declareAfter.Milliseconds():
+		case c.Clock.WallMs() < c.Since+declareAfter.Milliseconds() && c.Fabric.Scope.Region == "": // no deployment declares it in a region
 			err = env.Sleep(ctx, c.Clock, waitDelay(checks))
 		default:
 			err = c.Declare(ctx, time.UnixMilli(c.Since).UTC().Format(time.RFC3339Nano))
@@ -149,11 +150,36 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 		fault := value.Object(origin...).With("error", value.String(reason)).With("event", event)
 		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{{Key: key, Value: fault, Depth: depth + 1, Fault: true}})
 	}
+	if c.subjectClosed(string(m.Key)) { // the fault would bring erased data back
+		return MarkUnavailable(forward("", ClosedSubject, value.Object(envelope(c.Stream, m)...)))
+	}
 	err := forward(string(m.Key), reason, Event(c.Stream, m))
 	if IsTooLarge(err) { // without a fault the message would block its subscription forever
-		err = forward("", fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Stream, m)...))
+		subject := ""
+		if c.Fabric.Scope.Region != "" { // the reason can quote the data
+			subject, _ = region.SubjectOf(string(m.Key))
+		}
+		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Stream, m)...))
 	}
 	return MarkUnavailable(err)
+}
+
+// ClosedSubject is the reason of a fault that omits its data.
+const ClosedSubject = "the data subject was erased or has moved, so this fault has none of its data"
+
+// SubjectClosed reports whether the data subject of a key was erased from a region, or has left it.
+func SubjectClosed(in fabric.Scope, v *fabric.View, key string) bool {
+	code := fabric.CodeOf(in.CheckSubject(v, key))
+	return code == fabric.SubjectErased || code == fabric.SubjectMoved
+}
+
+func (c Consumer) subjectClosed(key string) bool {
+	if c.Fabric.Scope.Region == "" {
+		return false
+	}
+	v := c.Fabric.View()
+	defer func() { _ = v.Close() }()
+	return SubjectClosed(c.Fabric.Scope, v, key)
 }
 
 // IsTooLarge reports whether a transaction failed because of the size of its messages.

@@ -97,7 +97,7 @@ func (r *round) Handle(ctx context.Context, messages []stream.LeasedMessage) err
 		return nil
 	}
 	e := errcode.From(err)
-	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable {
+	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable && e.Code != errcode.SubjectMoving {
 		return err
 	}
 	if r.wasted += r.consumer.Clock.Monotonic() - start; r.cause == nil {

@@ -1,0 +1,135 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Cursor records the last batch that a region has sent. It holds none of the region's data.
+type Cursor struct {
+	Version int          `json:"version"`
+	Keys    []string     `json:"keys"`              // of the rows in the outbox
+	Read    string       `json:"read"`              // the region's vector at which they were read; it includes the removal of all earlier batches
+	Refused errcode.Code `json:"refused,omitempty"` // why the only row of the batch was not written
+	Sender  string       `json:"sender"`            // a location
+}
+
+// Position is a cursor with its revision, which is empty before the first batch.
+type Position struct {
+	Cursor Cursor
+	Rev    string
+}
+
+// Batch is a request to the parent. Without keys in its cursor it only asks for the position.
+type Batch struct {
+	Region, ID string
+	Position   // the new cursor, and the revision that it replaces
+	Rows       []Row
+}
+
+// readPosition also returns the commit that has written the cursor.
+func readPosition(ctx context.Context, parent *fabric.Fabric, id string) (p Position, commit clock.Vector, err error) {
+	if _, exists := parent.Collection(reserved.ExportCursors); !exists {
+		return p, nil, nil
+	}
+	d, found, err := parent.Get(ctx, reserved.ExportCursors, id)
+	if err != nil || !found {
+		return p, nil, err
+	}
+	p.Rev, err = d.Rev(), decode(&d, &p.Cursor)
+	return p, clock.VectorOf(clock.Row{Origin: d.Stamp.Origin, Time: d.Stamp.Time}), err
+}
+
+// Receive commits a batch on the machine that runs the parent. It returns the position once awaitCopy has confirmed it.
+func Receive(ctx context.Context, parent *fabric.Fabric, b *Batch, awaitCopy func(context.Context, clock.Vector) error) (Position, error) {
+	if len(b.Cursor.Keys) > 0 {
+		if err := b.commit(ctx, parent); err != nil {
+			return Position{}, errcode.From(err)
+		}
+	}
+	p, commit, err := readPosition(ctx, parent, b.ID)
+	if err == nil && commit != nil {
+		err = awaitCopy(ctx, commit)
+	}
+	return p, err
+}
+
+func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
+	doc, _, err := document(b.Cursor)
+	if err := cmp.Or(err, reserved.Ensure(ctx, parent, reserved.ExportCursors)); err != nil {
+		return err
+	}
+	cursor := fabric.NewWrite(fabric.Insert, reserved.ExportCursors, b.ID, doc)
+	if b.Rev != "" {
+		cursor.Op, cursor.IfRev = fabric.Replace, b.Rev
+	}
+	t := fabric.Transaction{Writes: []fabric.Write{cursor}}
+	messages := map[string][]codec.Message{}
+	for i := range b.Rows {
+		if r := &b.Rows[i]; r.Table {
+			t.Writes = append(t.Writes, b.write(r))
+		} else {
+			messages[r.Target] = append(messages[r.Target], b.message(parent, r))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(messages)) {
+		data := codec.AppendMessagesHead(nil, codec.Producer{}, len(messages[name]))
+		for i := range messages[name] {
+			data = codec.AppendMessage(data, &messages[name][i])
+		}
+		t.Messages = append(t.Messages, fabric.MessagesWrite{Stream: name, Batch: data})
+	}
+	_, err = parent.Commit(ctx, t)
+	if code := fabric.CodeOf(err); code == fabric.RevConflict || code == fabric.KeyExists {
+		return errcode.Fail(errcode.WriteConflict, "another member of region %s has sent rows at the same time", b.Region)
+	}
+	return err
+}
+
+// key keeps the rows of different regions from replacing each other.
+func (b *Batch) key(key string) string {
+	if key == "" || strings.HasPrefix(key, b.Region+":") {
+		return key
+	}
+	return b.Region + ":" + key
+}
+
+func (b *Batch) write(r *Row) fabric.Write {
+	doc := value.Lazy([]byte(r.Value))
+	if key, _ := doc.Get("_key"); key.Kind() == value.KindString {
+		doc = doc.With("_key", value.String(b.key(key.Str())))
+	}
+	w := fabric.NewWrite(fabric.Upsert, r.Target, "", doc)
+	w.Depth = r.Depth
+	return w
+}
+
+func (b *Batch) message(parent *fabric.Fabric, r *Row) codec.Message {
+	key := r.Key
+	if coll, ok := parent.Collection(r.Target); ok && coll.Stream != nil && coll.Stream.Compact != 0 {
+		key = b.key(key)
+	}
+	properties := value.Lazy([]byte(cmp.Or(r.Properties, "{}"))).With(RegionProperty, value.String(b.Region))
+	return codec.Message{Key: []byte(key), EventTime: r.EventTime, Due: r.Due, Properties: value.AppendJSON(nil, consumer.WithDepth(properties, r.Depth)), Payload: []byte(r.Value), JSON: true}
+}
+
+// causedByRow reports whether the parent would refuse the same batch again because of a row's content.
+func causedByRow(err error) bool {
+	e := errcode.From(err)
+	switch e.Code {
+	case errcode.WriteConflict, errcode.CollectionNotFound, errcode.FabricNotFound, errcode.RegionNotFound, errcode.WrongScope, errcode.TenantLimit, errcode.ReadOnly, errcode.UpgradeNeeded:
+		return false
+	}
+	return !e.Undecided() && errcode.Lookup(e.Code).Status < 500
+}

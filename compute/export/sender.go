@@ -1,0 +1,303 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	maxBatchRows  = 1000
+	maxBatchBytes = 1 << 20
+	stepTimeout   = 30 * time.Second
+	pollInterval  = time.Second      // while rows wait, because nothing signals a change of the policy
+	takeoverDelay = 10 * time.Second // how long rows may wait for the last sender before another member sends them
+)
+
+// Sender empties the outbox of a region. Each member runs one.
+type Sender struct {
+	Fabric    *fabric.Fabric
+	ID        string // of the region's fabric; a region that is created again has another
+	Location  string
+	Clock     env.Clock
+	Region    func() region.Region // the current definition
+	Exists    func(Owner) (bool, error)
+	Send      func(context.Context, *Batch) (Position, error) // calls Receive
+	AwaitCopy func(context.Context, clock.Vector) error       // waits until a second member has commits of the region
+
+	failure  atomic.Pointer[error] // of the last step
+	halvings int                   // of maxBatchRows, to find a row that the parent refuses
+	last     Owner                 // of the last batch, so that owners take turns
+	waitedOn string                // the revision of the cursor that this member waits to see replaced
+	deadline time.Duration         // monotonic time at which it takes over; 0 while it does not wait
+}
+
+// Run sends rows until the context ends.
+func (s *Sender) Run(ctx context.Context) {
+	wake := make(chan struct{}, 1)
+	defer s.Fabric.Observers().Watch(reserved.Exports, wake)()
+	timer := s.Clock.Timer(pollInterval)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		sent, err := s.Step(ctx)
+		if s.failure.Store(&err); err != nil {
+			_ = env.Sleep(ctx, s.Clock, pollInterval) // the loop checks the context
+		}
+		if sent || err != nil {
+			continue
+		}
+		timer.Stop()
+		if _, pending, _ := s.first(""); pending {
+			timer.Reset(pollInterval)
+		}
+		select {
+		case <-ctx.Done():
+		case <-wake:
+		case <-timer.C():
+		}
+	}
+}
+
+// Blocked returns why the rows of an owner wait, or nil.
+func (s *Sender) Blocked(owner Owner) error {
+	d, found, err := s.first(owner.prefix())
+	if !found || ownerOf(d.Key) != owner {
+		return err
+	}
+	if _, err := s.admit(&d, s.Region()); err != nil {
+		return err
+	}
+	if failure := s.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
+}
+
+// first returns the first row after a key.
+func (s *Sender) first(after string) (first fabric.Document, found bool, err error) {
+	v := s.Fabric.View()
+	defer closeView(v)
+	if _, exists := v.Collection(reserved.Exports); !exists {
+		return first, false, nil
+	}
+	err = v.Each(reserved.Exports, after, false, func(d fabric.Document) bool {
+		first, found = d, true
+		first.Key, first.Text = strings.Clone(d.Key), slices.Clone(d.Text)
+		return false
+	})
+	return first, found, err
+}
+
+// admit decodes a row, and fails if it has to wait.
+func (s *Sender) admit(d *fabric.Document, policy region.Region) (r Row, err error) {
+	parent, err := scope.Definitions(s.Fabric)
+	if err := cmp.Or(err, decode(d, &r)); err != nil {
+		return r, err
+	}
+	if coll, ok := parent.Collection(r.Target); !ok || coll.Local || coll.Placement != nil || (coll.Stream == nil) != r.Table {
+		return r, errcode.Fail(errcode.CollectionNotFound, "rows of region %s wait for the global %s, which was dropped: create it again", policy.Name, errcode.Quote(r.Target))
+	}
+	return r, r.Check(policy, r.Target)
+}
+
+// Step sends at most one batch, and reports whether the next step should follow at once.
+func (s *Sender) Step(ctx context.Context) (more bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	head, err := s.next(ctx)
+	if err != nil || head == nil {
+		s.deadline = 0
+		return false, err
+	}
+	if due, err := s.due(ctx, head); !due {
+		return false, err
+	}
+	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID}
+	core := s.Fabric.Core()
+	previous, err := s.Send(ctx, b)
+	if err == nil {
+		err = s.remove(ctx, &previous.Cursor)
+	}
+	if err != nil {
+		return false, err
+	}
+	s.last, b.Rev = ownerOf(head.Key), previous.Rev
+	read, err := s.fill(b, s.last)
+	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core { // a snapshot may have undone the removal
+		return err == nil, err
+	}
+	if err := cmp.Or(s.Fabric.Await(ctx, read), s.AwaitCopy(ctx, read)); err != nil {
+		return false, err
+	}
+	return true, s.send(ctx, b)
+}
+
+// next returns the first row of the owner whose turn it is, or nil if no row may leave.
+func (s *Sender) next(ctx context.Context) (head *fabric.Document, err error) {
+	for after := ""; ; {
+		d, found, err := s.first(after)
+		if err != nil || !found {
+			return head, err
+		}
+		owner := ownerOf(d.Key)
+		after = owner.prefix() + "~"
+		switch _, held := s.admit(&d, s.Region()); {
+		case held != nil:
+			if err := s.discardOrphans(ctx, owner); err != nil {
+				return nil, err
+			}
+		case owner.prefix() > s.last.prefix():
+			return &d, nil
+		case head == nil:
+			head = &d
+		}
+	}
+}
+
+// discardOrphans removes some waiting rows of an owner that was dropped. A row can arrive before the definition of its owner,
+// so a location removes only its own rows, and those of closed incarnations.
+func (s *Sender) discardOrphans(ctx context.Context, owner Owner) error {
+	v := s.Fabric.View()
+	defer closeView(v)
+	if exists, err := s.Exists(owner); exists || err != nil {
+		return err
+	}
+	self, members := s.Fabric.Membership()
+	var t fabric.Transaction
+	err := v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
+		if ownerOf(d.Key) != owner {
+			return false
+		}
+		if m, _ := members.ByOrigin(d.Stamp.Origin); d.Stamp.Origin == self || m.State == member.Closed {
+			t.Writes = append(t.Writes, removal(d.Key))
+		}
+		return len(t.Writes) < maxBatchRows
+	})
+	if err == nil && len(t.Writes) > 0 {
+		_, err = s.Fabric.Commit(ctx, t)
+	}
+	return err
+}
+
+// due reports whether this member should send. Any may, but the home of the cursor would move with each batch.
+func (s *Sender) due(ctx context.Context, head *fabric.Document) (bool, error) {
+	parent, err := scope.Definitions(s.Fabric)
+	if err != nil {
+		return false, err
+	}
+	p, _, err := readPosition(ctx, parent, s.ID)
+	if err != nil {
+		return false, err
+	}
+	now := s.Clock.Monotonic()
+	if s.deadline == 0 || s.waitedOn != p.Rev {
+		s.waitedOn, s.deadline = p.Rev, now+takeoverDelay
+	}
+	self, _ := s.Fabric.Membership()
+	return p.Cursor.Sender == s.Location || p.Rev == "" && head.Stamp.Origin == self || now >= s.deadline, nil
+}
+
+// fill adds the next rows of an owner to a batch, and returns the vector at which it has read them.
+func (s *Sender) fill(b *Batch, owner Owner) (clock.Vector, error) {
+	v, policy, size := s.Fabric.View(), s.Region(), 0
+	defer closeView(v)
+	b.Cursor = Cursor{Version: version, Read: v.Vector().String(), Sender: s.Location}
+	return v.Vector(), v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
+		r, held := s.admit(&d, policy)
+		if held != nil || ownerOf(d.Key) != owner {
+			return false
+		}
+		b.Rows, b.Cursor.Keys, size = append(b.Rows, r), append(b.Cursor.Keys, strings.Clone(d.Key)), size+len(d.Text)
+		return len(b.Rows) < maxBatchRows>>s.halvings && size < maxBatchBytes
+	})
+}
+
+// send commits a batch, or the part of it before a row that the parent refuses.
+func (s *Sender) send(ctx context.Context, b *Batch) error {
+	s.halvings = max(0, s.halvings-1)
+	for {
+		policy := s.Region() // it may have changed during the wait for a copy
+		for i := range b.Rows {
+			if err := b.Rows[i].Check(policy, b.Rows[i].Target); err != nil {
+				return err
+			}
+		}
+		p, err := s.Send(ctx, b)
+		switch half := len(b.Rows) / 2; {
+		case err == nil:
+			return s.remove(ctx, &p.Cursor)
+		case len(b.Rows) == 0 || ctx.Err() != nil || !causedByRow(err):
+			return err
+		case half == 0:
+			b.Rows, b.Cursor.Refused = nil, errcode.From(err).Code
+		default:
+			b.Rows, b.Cursor.Keys, s.halvings = b.Rows[:half], b.Cursor.Keys[:half], s.halvings+1
+		}
+	}
+}
+
+// remove takes the rows of a committed batch out of the outbox. It first waits for all that the batch's sender had.
+func (s *Sender) remove(ctx context.Context, c *Cursor) error {
+	if len(c.Keys) == 0 {
+		return nil
+	}
+	read, err := clock.ParseVector(c.Read)
+	if err := cmp.Or(err, s.Fabric.Await(ctx, read)); err != nil {
+		return err
+	}
+	v := s.Fabric.View()
+	defer closeView(v)
+	var t fabric.Transaction
+	for _, key := range c.Keys {
+		d, found, err := v.Get(reserved.Exports, key)
+		if found && c.Refused != "" {
+			t.Messages, err = s.fault(ctx, &d, c.Refused)
+		}
+		if err != nil {
+			return err
+		}
+		if found {
+			t.Writes = append(t.Writes, removal(key))
+		}
+	}
+	if len(t.Writes) > 0 {
+		_, err = s.Fabric.Commit(ctx, t)
+	}
+	return err
+}
+
+func removal(key string) fabric.Write {
+	w := fabric.NewWrite(fabric.Remove, reserved.Exports, strings.Clone(key), value.Null())
+	w.IgnoreAbsent = true
+	return w
+}
+
+// fault returns the message that reports a refused row to its owner.
+func (s *Sender) fault(ctx context.Context, d *fabric.Document, code errcode.Code) ([]fabric.MessagesWrite, error) {
+	var r Row
+	if err := decode(d, &r); err != nil {
+		return nil, err
+	}
+	owner := ownerOf(d.Key)
+	name := owner.Name + "-faults"
+	content := value.Object(value.Member{Name: owner.Kind, Value: value.String(owner.Name)}, value.Member{Name: "collection", Value: value.String(r.Target)},
+		value.Member{Name: "document", Value: value.Lazy([]byte(r.Value))}, value.Member{Name: "error", Value: value.String("the global collection refuses the row: " + string(code))})
+	m := codec.Message{Key: []byte(r.Subject), Payload: value.AppendJSON(nil, content), JSON: true}
+	batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &m)
+	return []fabric.MessagesWrite{{Stream: name, Batch: batch}}, stream.EnsureDerived(ctx, s.Fabric, name, false, r.Target)
+}

@@ -1,0 +1,127 @@
+package matview
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// A query over placed collections is maintained in each of their regions. The parent has its collection with a placement and no rows,
+// as it has for any placed collection, so reads are routed to the regions.
+
+// Place returns the placement of a query's rows, which is nil if it reads no placed collection.
+func Place(f *fabric.Fabric, text string) (*region.Placement, error) {
+	if !f.Schema().HasPlaced() {
+		return nil, nil
+	}
+	plan, err := materialized.Analyse(text)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(plan.Reads, func(name string) bool { return scope.Placement(f, name) != nil })
+	if i < 0 {
+		return nil, nil
+	}
+	source, first := plan.Reads[i], scope.Placement(f, plan.Reads[i])
+	if plan.Everything || plan.Traverses {
+		return nil, fmt.Errorf("%s is stored in regions, where a materialized query names each collection in a FOR: leave out traversals and functions such as DOCUMENT", source)
+	}
+	for _, name := range plan.Reads {
+		if p := scope.Placement(f, name); p == nil || !scope.Covers(p, first) || !scope.Covers(first, p) {
+			return nil, fmt.Errorf("%s is not stored in the same regions as %s: leave it out, and join it when you read the rows", name, source)
+		}
+	}
+	if first.By != "" {
+		return &region.Placement{By: region.KeyField}, nil
+	}
+	return &region.Placement{Here: scope.Regions(first)}, nil
+}
+
+func (d *Definition) placement() string {
+	if d.Placement == nil {
+		return ""
+	}
+	return d.Placement.String()
+}
+
+// defined returns the materialized queries that have a collection in this fabric or region.
+func (v *Views) defined() (map[string]Definition, error) {
+	parent, err := scope.Definitions(v.cfg.Fabric)
+	if err != nil {
+		return nil, err
+	}
+	all := Definitions(parent)
+	if here := v.cfg.Fabric.Scope.Region; here != "" {
+		maps.DeleteFunc(all, func(_ string, d Definition) bool { return d.Placement == nil || !d.Placement.Includes(here) })
+	}
+	return all, nil
+}
+
+// FollowParent reconciles the views of a region whenever the parent's definitions change, until Close.
+func (v *Views) FollowParent(notify func()) {
+	wake := make(chan struct{}, 1)
+	v.work.Go(func() { scope.WatchParent(v.ctx, v.cfg.Clock, v.cfg.Fabric, Catalogue, wake) })
+	v.work.Go(func() {
+		for {
+			select {
+			case <-wake:
+				v.schema.Store(nil)
+				notify()
+			case <-v.ctx.Done():
+				return
+			}
+		}
+	})
+}
+
+// Unbuilt lists the materialized queries whose first rows a region still lacks. Their creation has waited only for the parent.
+func (v *Views) Unbuilt() (names []string) {
+	if v.cfg.Fabric.Scope.Region == "" {
+		return nil
+	}
+	parent, err := scope.Definitions(v.cfg.Fabric)
+	if err != nil {
+		return nil
+	}
+	catalogue, _ := parent.Collection(Catalogue)
+	if v.built.Load() == catalogue {
+		return nil
+	}
+	defined, err := v.defined()
+	for name, d := range defined {
+		if w := v.find(name); w == nil || w.definition.Query != d.Query || !w.status.get().Complete {
+			names = append(names, name)
+		}
+	}
+	if names == nil && err == nil {
+		v.built.Store(catalogue)
+	}
+	return names
+}
+
+// runInParent creates the empty collection of a regional query.
+func (v *view) runInParent(ctx context.Context) error {
+	if _, err := v.ensureCollection(ctx); err != nil {
+		return err
+	}
+	v.status.update(func(s *State) {
+		*s = State{Complete: true, Progress: 100, Because: "each region maintains its rows; the header " + region.Header + " shows their state"}
+	})
+	return nil
+}
+
+// checkCopied fails until a region has the definitions of the query's sources.
+func (v *view) checkCopied() error {
+	for _, name := range v.plan.Reads {
+		if v.definition.Placement != nil && scope.Placement(v.fabric, name) == nil {
+			return fmt.Errorf("the region does not have the collection %s yet", name)
+		}
+	}
+	return nil
+}

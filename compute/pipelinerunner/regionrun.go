@@ -1,0 +1,248 @@
+package pipelinerunner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// regionTasks is Runner.tasks for a region.
+func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
+	all, err := Defined(r.cfg.Fabric)
+	r.prunePlans(all)
+	var version strings.Builder
+	for _, d := range all {
+		if !d.RunsIn(r.cfg.Fabric) {
+			continue
+		}
+		version.WriteString(d.Subscription() + " ")
+		tasks = append(tasks, r.sourcesTask(d), compute.Task{Name: d.Name, Version: d, Run: func(ctx context.Context, healthy func()) error {
+			if err := r.provision(ctx, &d); err != nil || d.Stopped {
+				return err
+			}
+			return runPipeline(ctx, &r.cfg, &d, healthy)
+		}})
+	}
+	return append(tasks, compute.Task{Name: "obsolete subscriptions", Version: version.String(), Run: r.sweepRegion}), err
+}
+
+// provision creates the streams and the subscription of a pipeline in a region, unless they exist.
+func (r *Runner) provision(ctx context.Context, d *Definition) error {
+	f := r.cfg.Fabric
+	plan, err := r.Plan(d)
+	if err != nil {
+		return err
+	}
+	if f.WritesRefused() != nil {
+		return compute.ErrRestart
+	}
+	for _, s := range Targets(d.Name, plan.Program) {
+		if d.Owns(s.Target) {
+			err = errors.Join(err, stream.Ensure(ctx, f, s.Target, false))
+		}
+	}
+	if err := errors.Join(err, reserved.Ensure(ctx, f, reserved.Exports), RequireCells(ctx, f, plan.Program)); err != nil {
+		return err
+	}
+	from := StartFrom(plan, d.placedInput)
+	if from == stream.FromLatest {
+		from = time.UnixMilli(d.FaultOwner().Since).UTC().Format(time.RFC3339Nano)
+	}
+	if err := r.cfg.Subscribe(ctx, d, plan, from); err != nil {
+		return err
+	}
+	d.DeclareOutbox(ctx, r.cfg.Env)
+	return nil
+}
+
+func (r *Runner) sweepRegion(ctx context.Context, _ func()) error {
+	obsolete := func() ([]compute.SubscriptionID, error) {
+		stored, storedErr := r.cfg.StoredSubscriptions(SubscriptionPrefix)
+		all, err := Defined(r.cfg.Fabric)
+		return slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool {
+			return !r.isOfPipeline(id) || slices.ContainsFunc(all, func(d Definition) bool { return d.Subscription() == id.Name || d.needsOutbox(id.Name) })
+		}), errors.Join(storedErr, err)
+	}
+	return r.cfg.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error {
+		return r.cfg.DB.Unsubscribe(ctx, id.Stream, id.Name)
+	})
+}
+
+// isOfPipeline tells the subscriptions of pipelines from those of clients, which may have the same prefix.
+func (r *Runner) isOfPipeline(id compute.SubscriptionID) bool {
+	s, err := partition.Lookup(stream.NewLog(r.cfg.Fabric, id.Stream, ""), id.Name)
+	return err == nil && s != nil && (s.Spec.Pipeline != "" || strings.HasSuffix(id.Stream, OutboxSuffix))
+}
+
+// regionStep is what a step in a region knows about the parent. It is nil in other fabrics.
+type regionStep struct {
+	scope  fabric.Scope
+	parent *fabric.View
+	global map[*pipeline.Stream]export.Content
+	queue  *export.Queue
+	failed error // makes the step wait
+}
+
+// beginScope checks the placements after each change of the schema, because a collection can be dropped and created with another.
+func (r *pipelineRun) beginScope() (*regionStep, error) {
+	d := &r.program.def
+	if !d.Regional() && !r.Fabric.Schema().HasPlaced() {
+		return nil, nil
+	}
+	parent, err := scope.Definitions(r.Fabric)
+	if err != nil {
+		return nil, err
+	}
+	if current := parent.Schema(); current != r.checked {
+		if r.global, err = d.globalTargets(parent, r.program.plan); err != nil {
+			return nil, err
+		}
+		r.checked = current
+	}
+	if !d.Regional() {
+		return nil, nil
+	}
+	for _, s := range r.program.plan.Program.Streams {
+		in := r.Fabric
+		if _, global := r.global[s]; global {
+			in = parent
+		}
+		if _, exists := in.Collection(s.Target); !exists && (s.Table || s.Output && s.Sink.Kind == "") {
+			return nil, errcode.Fail(errcode.CollectionNotFound, "%s, which the pipeline uses, is not at this location", errcode.Quote(s.Target))
+		}
+	}
+	queue := export.NewQueue(r.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}, r.Rand.Uint64())
+	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), global: r.global, queue: queue}, nil
+}
+
+// attach makes a step read global tables in the parent, and keeps it from writing them.
+func (s *regionStep) attach(v *fabric.View, step *flow.Step) {
+	if s == nil {
+		return
+	}
+	find, write := step.Find, step.Write
+	step.Find = func(table, field string, want value.Value, visit func(value.Value) bool) (bool, error) {
+		if coll, ok := s.parent.Collection(table); ok && coll.Placement == nil {
+			return Tables{View: s.parent}.Find(table, field, want, visit)
+		}
+		if field == "_key" {
+			if err := s.checkKey(v, table, want.Str()); err != nil {
+				return true, err
+			}
+		}
+		return find(table, field, want, visit)
+	}
+	if write == nil {
+		return
+	}
+	step.Write = func(row *flow.Row) error {
+		if s.exports(row) {
+			return nil
+		}
+		return write(row)
+	}
+}
+
+// checkKey refuses to look up a key that is not of this region. A miss would be wrong: the row may exist in another region, or under
+// the prefix that an insert adds.
+func (s *regionStep) checkKey(v *fabric.View, table, key string) error {
+	if of, _ := region.OfKey(key); key != "" && of != s.scope.Region {
+		return fmt.Errorf("a key for %s does not begin with %s:, and the pipeline reads only that region", errcode.Quote(table), s.scope.Region)
+	}
+	return s.checkSubject(v, key)
+}
+
+func (s *regionStep) checkSubject(v *fabric.View, key string) error {
+	err := s.scope.CheckSubject(v, key)
+	if err != nil && !consumer.SubjectClosed(s.scope, v, key) {
+		s.failed = err
+	}
+	return err
+}
+
+// end returns the error for which the step has to be repeated.
+func (s *regionStep) end() error {
+	if s == nil {
+		return nil
+	}
+	closeView(s.parent)
+	return s.failed
+}
+
+func (s *regionStep) exports(row *flow.Row) bool {
+	if s == nil {
+		return false
+	}
+	_, global := s.global[row.Into]
+	return global
+}
+
+// about sets the data subject of the following faults and messages, from a key or else from a row.
+func (o *Output) about(v *fabric.View, key, row []byte) {
+	if o.region == nil {
+		return
+	}
+	name := o.region.scope.Region
+	if o.subject = scope.Subject(name, string(key)); o.subject == "" {
+		content, _ := value.Parse(row, value.DefaultLimits) // other payloads name no subject
+		o.subject = scope.SubjectIn(name, content)
+	}
+	o.subjectClosed = consumer.SubjectClosed(o.region.scope, v, o.subject)
+}
+
+// export adds a row for a global stream or table to the outbox of the region.
+func (o *Output) export(row *flow.Row) error {
+	if o.subjectClosed {
+		return errors.New(consumer.ClosedSubject)
+	}
+	doc := value.Lazy(row.Text)
+	if _, selected := doc.Get("region"); !selected {
+		doc = doc.With("region", value.String(o.region.scope.Region))
+	}
+	w, err := o.region.queue.Add(export.Row{Content: o.region.global[row.Into], Target: row.Into.Target, Table: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
+		Depth: int(row.Depth) + 1, Subject: o.subject, Key: string(rowMessage(row, nil).Key), EventTime: row.Time})
+	if err == nil {
+		o.exports = append(o.exports, w)
+	}
+	return err
+}
+
+// place gives a message its key in a region. It refuses a message that would fail the whole step.
+func (o *Output) place(v *fabric.View, row *flow.Row, m *codec.Message) error {
+	if o.region == nil {
+		return nil
+	}
+	if o.subjectClosed {
+		return errors.New(consumer.ClosedSubject)
+	}
+	here := o.region.scope.Region
+	if len(m.Key) == 0 || row.Into.Sink.Kind != "" {
+		m.Key = []byte(cmp.Or(o.subject, here))
+	}
+	if coll, ok := v.Collection(row.Into.Target); ok && coll.Placement != nil && row.Into.Sink.Kind == "" {
+		target, err := coll.Placement.RegionOfValue(value.String(string(m.Key)))
+		if err != nil || target != "" && target != here {
+			return fmt.Errorf("the key of a message for %s does not belong to region %s", errcode.Quote(coll.Name), here)
+		}
+	}
+	return o.region.checkSubject(v, string(m.Key))
+}

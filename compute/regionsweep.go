@@ -1,0 +1,58 @@
+package compute
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// sweepMargin covers the offset between clocks, and the time in which a supervisor reacts to a change.
+const sweepMargin = 10 * time.Second
+
+// SweepRegion removes the subscriptions of a region that no definition needs. It first waits until this location has all earlier
+// definitions, because a subscription can arrive before its own. It also waits until all members know of the drop, because one that does
+// not would declare the subscription again and repeat its messages.
+func (e Env) SweepRegion(ctx context.Context, obsolete func() ([]SubscriptionID, error), remove func(context.Context, SubscriptionID) error) error {
+	candidates, err := obsolete()
+	if err != nil || len(candidates) == 0 {
+		return err
+	}
+	if err := e.awaitDefinitions(ctx); err != nil {
+		return err
+	}
+	confirmed, err := obsolete()
+	if err != nil {
+		return err
+	}
+	for _, id := range confirmed {
+		if slices.Contains(candidates, id) {
+			err = errors.Join(err, remove(ctx, id))
+		}
+	}
+	return err
+}
+
+// awaitDefinitions returns some time after all locations have all that was written to the parent before the call.
+func (e Env) awaitDefinitions(ctx context.Context) error {
+	until := e.Clock.WallMs() + sweepMargin.Milliseconds()
+	var seen clock.Vector
+	for stable := false; !stable; {
+		parent, err := scope.Definitions(e.Fabric)
+		if err != nil {
+			return err
+		}
+		if seen == nil && parent.Watermark().Millis() >= until {
+			seen = parent.Seen()
+		}
+		stable = seen != nil && parent.Core().Stable().Dominates(seen)
+		if err := env.Sleep(ctx, e.Clock, sweepMargin); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+// Package scope tells functions, pipelines and materialized queries where they run: in a fabric or in its regions.
+//
+// Their definitions are stored in the parent alone. A region and its parent have separate logs, so a member can see the state that
+// another member has stored before it sees the definition.
+package scope
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Definitions returns the fabric that has the definitions for f: the parent of a region, and otherwise f.
+func Definitions(f *fabric.Fabric) (*fabric.Fabric, error) {
+	if f.Scope.Region == "" {
+		return f, nil
+	}
+	if parent := f.Scope.Parent(); parent != nil && parent.Here() {
+		return parent, nil
+	}
+	return nil, errcode.Fail(errcode.RegionUnreachable, "this member of region %s does not have the global collections yet", f.Scope.Region)
+}
+
+// Placement returns the placement of a collection or stream, or nil if it is missing or has none.
+func Placement(f *fabric.Fabric, name string) *region.Placement {
+	if all := f.Schema(); all.HasPlaced() {
+		if coll, ok := all.Collection(name); ok {
+			return coll.Placement
+		}
+	}
+	return nil
+}
+
+// Reads reports whether f is a scope in which the consumers of a stream run.
+func Reads(f *fabric.Fabric, stream string) bool {
+	if p := Placement(f, stream); p != nil {
+		return f.Scope.Region != "" && p.Includes(f.Scope.Region)
+	}
+	return f.Scope.Region == ""
+}
+
+// Regions lists the regions of a placement, or returns nil if it includes every region.
+func Regions(p *region.Placement) []string {
+	names := slices.Clone(p.Here)
+	for i := range p.Shards {
+		names = append(names, region.ShardName(i+1, p.Shards))
+	}
+	return names
+}
+
+// Covers reports whether outer includes each region that inner can ever have.
+func Covers(outer, inner *region.Placement) bool {
+	return outer.By != "" || inner.By == "" && !slices.ContainsFunc(Regions(inner), func(name string) bool { return !outer.Includes(name) })
+}
+
+// Locate reports whether a region finds a collection in its parent. It refuses a placed collection of which f holds no rows.
+func Locate(f *fabric.Fabric, name string) (inParent bool, err error) {
+	here := f.Scope.Region
+	parent, err := Definitions(f)
+	if err != nil {
+		return false, err
+	}
+	switch p := Placement(parent, name); {
+	case p != nil && here == "":
+		return false, errcode.Fail(errcode.WrongScope, "%s is stored in regions: name one in the header %s", errcode.Quote(name), region.Header)
+	case p != nil && !p.Includes(here):
+		return false, errcode.Fail(errcode.WrongScope, "%s is not placed in region %s", errcode.Quote(name), here)
+	case p != nil || here == "":
+		return false, nil
+	}
+	_, own := f.Collection(name)
+	_, global := parent.Collection(name)
+	return global && !own, nil
+}
+
+// Subject returns the data subject that a key or an _id of a region names, or "".
+func Subject(name, key string) string {
+	_, ofID, _ := strings.Cut(key, "/")
+	for _, candidate := range []string{key, ofID} {
+		if of, ok := region.OfKey(candidate); ok && of == name {
+			subject, _ := region.SubjectOf(candidate)
+			return strings.Clone(subject)
+		}
+	}
+	return ""
+}
+
+// SubjectIn returns the first data subject of a region that a top-level member of a row names, or "".
+func SubjectIn(name string, row value.Value) string {
+	for _, m := range row.Members() {
+		if subject := Subject(name, m.Value.Str()); subject != "" {
+			return subject
+		}
+	}
+	return ""
+}
+
+// parentCheckInterval is how soon a watch notices that the parent was opened again, as after a move between machines.
+const parentCheckInterval = 2 * time.Second
+
+// WatchParent is Observers.Watch for the parent of a region. It returns when the context ends.
+func WatchParent(ctx context.Context, clock env.Clock, f *fabric.Fabric, collection string, wake chan<- struct{}) {
+	var watched *fabric.Observers
+	stop := func() {}
+	defer func() { stop() }()
+	for {
+		if parent, err := Definitions(f); err == nil && parent.Observers() != watched {
+			stop()
+			watched = parent.Observers()
+			stop = watched.Watch(collection, wake)
+			select {
+			case wake <- struct{}{}:
+			default:
+			}
+		}
+		if env.Sleep(ctx, clock, parentCheckInterval) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package trigger
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+func (r *runner) inRegion() bool { return r.env.Fabric.Scope.Region != "" }
+
+func (r *runner) sweepRegion(ctx context.Context, _ func()) error {
+	obsolete := func() ([]compute.SubscriptionID, error) {
+		stored, storedErr := r.env.StoredSubscriptions(SubscriptionPrefix)
+		_, needed, err := storedTriggers(r.env)
+		return slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool { return needed[id] }), errors.Join(storedErr, err)
+	}
+	return r.env.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error { return r.removeUnless(ctx, nil, id) })
+}
+
+// Provision creates in a region the collections and streams that the deployment of a function has created in the parent.
+func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *function.Function) error {
+	if f.Scope.Region == "" {
+		return nil
+	}
+	parent, err := scope.Definitions(f)
+	if err != nil {
+		return err
+	}
+	if early := fn.Created - clock.WallMs(); early > 0 { // its subscriptions would begin after its first requests and timers
+		if err := env.Sleep(ctx, clock, time.Duration(early)*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	collections, streams := []string{function.Replies, reserved.Exports}, []string(nil)
+	if len(fn.Hosts) > 0 {
+		streams = append(streams, fn.Name+RequestsSuffix)
+	}
+	_, usesTimers := parent.Collection(function.Timers)
+	if _, hasStream := parent.Collection(fn.Name + TimersSuffix); usesTimers && hasStream {
+		collections, streams = append(collections, function.Timers, function.Schedules), append(streams, fn.Name+TimersSuffix)
+	}
+	for _, name := range collections {
+		err = errors.Join(err, reserved.Ensure(ctx, f, name))
+	}
+	for _, name := range streams {
+		err = errors.Join(err, stream.Ensure(ctx, f, name, false), stream.AddSources(ctx, f, name, Sources(fn.Name)...))
+	}
+	return err
+}
+
+// CheckStreams refuses a function if a placed collection has the name of one of its streams.
+func CheckStreams(f *fabric.Fabric, name string) error {
+	for _, suffix := range []string{FaultsSuffix, RequestsSuffix, ScheduleSuffix, TimersSuffix} {
+		if scope.Placement(f, name+suffix) != nil {
+			return errcode.Fail(errcode.BadParameter, "the function needs the stream %s, and a placed collection has this name: choose another name for the function", errcode.Quote(name+suffix))
+		}
+	}
+	return nil
+}
