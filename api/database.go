@@ -60,7 +60,7 @@ func (d *database) Transact(ctx context.Context, options compute.TxOptions, do f
 
 func (d *database) CallAction(ctx context.Context, options compute.TxOptions, call compute.Invocation) error {
 	return d.admit(ctx, options, func(ctx context.Context, c *Call, acks stream.Acks) error {
-		host := &functionHost{ctx: ctx, service: d.service, call: c, function: options.As, invocation: invocation{trigger: call.Trigger}, depth: call.Depth, repeatKey: call.Message}
+		host := &functionHost{ctx: ctx, service: d.service, call: c, function: options.As, invocation: invocation{trigger: call.Trigger, subject: call.Subject}, depth: call.Depth, repeatKey: call.Message}
 		_, err := host.runAction(call.Event, idempotentCall{})
 		if err == nil && acks.Len() > 0 {
 			_, err = runTx(ctx, d.service, c, acks, func() error { return nil })
@@ -191,7 +191,7 @@ func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Val
 // CallFunction does not log a failure in a batch, because the consumer runs that message again alone.
 func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) error {
 	fn := t.host.function
-	t.host.depth, t.host.invocation, t.host.repeatKey = call.Depth, invocation{trigger: call.Trigger}, call.Message
+	t.host.depth, t.host.invocation, t.host.repeatKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject}, call.Message
 	r, err := FunctionsOf(t.service).invoke(ctx, t.call, fn, call.Event, t.host)
 	if err == nil {
 		t.service.functions.logOf(t.call.area()).Record(fn, t.service.Now(), &r, nil)

@@ -7,7 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/faults"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // WorkerKind says whether a Worker is a function or a pipeline.
@@ -44,11 +46,19 @@ func (w Worker) find(ctx context.Context) (faults.Owner, []RequestDelivery, erro
 		if err != nil {
 			return faults.Owner{}, nil, err
 		}
+		if d.Regional() && w.Call.Fabric.Scope.Region == "" {
+			return faults.Owner{}, nil, Fail(WrongScope, "the pipeline %s runs in regions: name one in the header %s", quote(w.Name), region.Header)
+		}
 		return d.FaultOwner(), d.Deliveries(w.env()), nil
 	}
 	fn, err := function.Find(ctx, w.Call.Fabric, w.Name)
 	if err != nil {
 		return faults.Owner{}, nil, functionError(err, w.Name)
+	}
+	if _, own := w.Call.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !own && fn.Stream != "" {
+		if _, err := scope.Locate(w.Call.Fabric, fn.Stream); err != nil {
+			return faults.Owner{}, nil, err
+		}
 	}
 	return trigger.FaultOwner(w.env(), &fn), trigger.Deliveries(w.env(), &fn), nil
 }

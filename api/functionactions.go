@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -40,6 +41,9 @@ func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]
 
 // runAction runs an action and logs the call, unless an earlier call with the same key has finished.
 func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (result []byte, err error) {
+	if err := trigger.Provision(h.ctx, h.service.clock, h.call.Fabric, h.function); err != nil {
+		return nil, AsError(err)
+	}
 	if err := h.beginAction(h.actionTransaction, nil); err != nil {
 		return nil, err
 	}
@@ -98,6 +102,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte)
 			tx.CausedBy(h.depth, tracing.FromContext(h.ctx))
 		}
 		err := do(action.Tx{Ask: inner.Ask, Pending: tx.Pending})
+		h.subject = inner.subject
 		return cmp.Or(inner.conflict, err)
 	})
 }

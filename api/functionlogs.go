@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
@@ -56,15 +58,17 @@ type FunctionStats struct {
 	Partitions    []PartitionInfo // the partitions of its subscription, and where they are handled
 	FaultMessages int64           // messages in its fault stream, from all locations
 	Connections   []Connection    // what its calls have read and written
+	BlockedReason string          // why its messages wait in the outbox of a region
 }
 
 // Stats returns the statistics of a function. The backlog is optional,
 // because it takes time to count and is the same at all locations.
 func (f Functions) Stats(ctx context.Context, c *Call, fn *Deployment, backlog bool) (FunctionStats, error) {
 	out := FunctionStats{FunctionCounts: f.service.functions.logOf(c.area()).Counts(fn.Name)}
+	out.BlockedReason = f.service.Exports.blocked(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
 	out.FaultMessages = faultMessages(c, fn.Name+trigger.FaultsSuffix)
 	out.Connections = f.service.functions.logOf(c.area()).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
-	if fn.Stream == "" || !backlog {
+	if fn.Stream == "" || !backlog || !scope.Reads(c.Fabric, fn.Stream) {
 		return out, nil
 	}
 	info, err := StreamsOf(f.service).Subscription(ctx, c, fn.Stream, trigger.Subscription(fn.Name, fn.Since))

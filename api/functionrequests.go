@@ -72,7 +72,7 @@ func (h *functionHost) request(address string, options value.Value) error {
 	if err != nil {
 		return err
 	}
-	batch, err := h.service.limits.Streams.encode([]StreamMessage{{Payload: value.AppendJSON(nil, redactor.Request(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}})
+	batch, err := h.service.limits.Streams.encode([]StreamMessage{{Key: h.subject, Payload: value.AppendJSON(nil, redactor.Request(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}})
 	if err != nil {
 		return err
 	}
@@ -96,6 +96,9 @@ func (h *functionHost) readRequest(address string, options value.Value) (request
 	}
 	if h.requests++; h.requests > maxRequests {
 		return r, Fail(ResourceLimit, "a transaction sends at most %d requests", maxRequests)
+	}
+	if r.Reply != "" && h.call.Fabric.Scope.Region != "" {
+		return r, Fail(BadParameter, "db.request: a request in a region has no reply: use fetch in an action")
 	}
 	if r.Reply != "" {
 		return r, orNil(StreamsOf(h.service).MayPublish(h.call, r.Reply))

@@ -8,12 +8,16 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/binding"
+	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/tracing"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -77,6 +81,8 @@ func errorForCaller(c *Call, name string, err error) error {
 	switch {
 	case readsWorker(c, name), isThrown && thrown.Code == "":
 		return e
+	case isThrown && Code(thrown.Code) == WrongScope:
+		return Fail(WrongScope, "%s: the function uses data outside the scope of the call: check the header %s", name, region.Header)
 	case !e.Undecided():
 		return Fail(FunctionFailed, "%s: an operation on the database failed; the log of the function has the cause", name).
 			WithHelp("Nothing was written. Only callers who may read the function get the cause: ask its author, who can catch the error and return a result for it.")
@@ -130,6 +136,9 @@ func (f Functions) run(ctx context.Context, c *Call, code *program.Program, even
 
 // transact runs do in a transaction, with the rights of a function.
 func (f Functions) transact(ctx context.Context, c *Call, fn *Deployment, acks stream.Acks, do func(*functionHost) error) (revise func([]byte) []byte, err error) {
+	if err := trigger.Provision(ctx, f.service.clock, c.Fabric, fn); err != nil {
+		return nil, AsError(err)
+	}
 	restore, err := f.runAs(c, fn)
 	if err != nil {
 		return nil, AsError(err)
@@ -160,6 +169,7 @@ type functionHost struct {
 	action         *action.Call // answers the host calls of an action; nil in a transaction
 	repeatKey      string       // equal for repeats of a call; empty if they cannot be recognized
 	secretSnapshot *function.SecretSnapshot
+	exports        *export.Queue // nil until a call in a region publishes to a global stream
 }
 
 // Alive implements quickjs.Host.
@@ -215,6 +225,9 @@ func (h *functionHost) do(method string, args []value.Value) ([]byte, error) {
 		if k := args[i].Kind(); p.Kind != value.KindNull && k != p.Kind {
 			return nil, Fail(BadParameter, "%s: %s is %s, want %s", m.Call(), p.Name, k, p.Kind)
 		}
+	}
+	if err := h.checkScope(method, args); err != nil {
+		return nil, err
 	}
 	switch method {
 	case "get":
@@ -314,6 +327,7 @@ func (h *functionHost) write(o Operation) ([]byte, error) {
 		e.Index = -1
 		return nil, e
 	}
+	h.noteSubject(results[0].Key)
 	return value.AppendJSON(nil, value.Object(value.Member{Name: "_id", Value: value.String(results[0].Collection + "/" + results[0].Key)},
 		value.Member{Name: "_key", Value: value.String(results[0].Key)})), nil
 }
@@ -341,6 +355,9 @@ func (h *functionHost) publish(stream string, content, options value.Value) erro
 		}
 	}
 	m.Properties = consumer.WithDepth(m.Properties, h.depth)
+	if global, _ := scope.Locate(h.call.Fabric, stream); global { // checkScope has reported the error
+		return h.export(stream, m)
+	}
 	_, err := StreamsOf(h.service).Publish(h.ctx, h.call, stream, []StreamMessage{m})
 	return err
 }

@@ -177,7 +177,7 @@ func (f Functions) check(ctx context.Context, c *Call, d *DeployRequest) error {
 			return AsError(err)
 		}
 	}
-	return cmp.Or(f.checkStream(c, d), checkSecrets(ctx, c, d))
+	return cmp.Or(f.checkStream(c, d), trigger.CheckStreams(c.Fabric, d.Name), checkSecrets(ctx, c, d))
 }
 
 // checkOptions validates the parts of a deployment that need no other object to exist, and fills in its defaults.
@@ -404,7 +404,7 @@ func functionError(err error, name string) error {
 	e := Fail(FunctionFailed, "%s: %s", name, thrown.Error())
 	if thrown.Reason == quickjs.Canceled {
 		e = Fail(DeadlineExceeded, "the function %s was stopped; Selvedge-Deadline gives it more time", quote(name))
-	} else if entry := errcode.Lookup(Code(thrown.Code)); entry.Retry > 0 { // the function did not catch a transient error of the database
+	} else if entry := errcode.Lookup(Code(thrown.Code)); entry.Retry > 0 || entry.Code == WrongScope { // the caller can repeat or redirect the call
 		e = Fail(entry.Code, "%s: %s", name, thrown.Error())
 	}
 	return e.WithCause(err)

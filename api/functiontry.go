@@ -96,7 +96,7 @@ func (f Functions) Try(ctx context.Context, c *Call, d DeployRequest, event []by
 		return t, nil
 	}
 	e := AsError(err)
-	if e.Code != FunctionFailed && e.Code != errcode.FunctionError {
+	if e.Code != FunctionFailed && e.Code != errcode.FunctionError && e.Code != WrongScope {
 		return t, e
 	}
 	t.Failure = e.Message

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -74,7 +76,7 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 			return Fail(BadParameter, "a live query only reads, this one writes to %s", quote(collection))
 		}
 		reads(collection)
-		return call.reach(collection, false)
+		return cmp.Or(call.reach(collection, false), l.checkScope(collection))
 	}))
 	if err != nil {
 		return 0, err
@@ -95,6 +97,15 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 	}
 }
 
+// checkScope refuses a collection whose changes are in the log of another scope.
+func (l *liveCaller) checkScope(collection string) error {
+	global, err := scope.Locate(l.call.Fabric, collection)
+	if global {
+		return Fail(WrongScope, "%s is global, and a live query follows one scope: open another one without a region", quote(collection))
+	}
+	return err
+}
+
 func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
 	open, budget := l.open, l.call.work.Budget
 	s, rights, tenant := l.service, l.rights, l.call.Tenant
@@ -112,6 +123,6 @@ func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) 
 			},
 		}, !slices.ContainsFunc(collections, func(name string) bool {
 			coll, exists := l.call.Fabric.Collection(name)
-			return l.call.reach(name, false) != nil || exists && defaultLevel(coll, false).bounded
+			return l.call.reach(name, false) != nil || l.checkScope(name) != nil || exists && defaultLevel(coll, false).bounded
 		})
 }

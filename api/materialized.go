@@ -94,7 +94,11 @@ func defineView(ctx context.Context, s *Service, c *Call, name, text string) (Co
 	if err := checkViewQuery(ctx, s, c, name, text); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := matview.Define(ctx, c.Fabric, name, matview.Definition{Query: text, User: c.Identity.User}); err != nil {
+	placement, err := matview.Place(c.Fabric, text)
+	if err != nil {
+		return CollectionInfo{}, Fail(BadParameter, "materialized: %v", err)
+	}
+	if err := matview.Define(ctx, c.Fabric, name, matview.Definition{Query: text, User: c.Identity.User, Placement: placement}); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	views.Notify()
@@ -277,7 +281,7 @@ func staleView(s *Service, c *Call, name string) []string {
 	if !awaitsRows(c) {
 		return nil
 	}
-	if coll, ok := c.Fabric.Collection(name); ok && coll.Derived {
+	if coll, ok := c.Fabric.Collection(name); ok && coll.Derived || !ok && c.Fabric.Scope.Region != "" { // a region may not have created it yet
 		if views := viewsOf(s, c); views != nil && views.Behind(name) {
 			return []string{name}
 		}
@@ -290,7 +294,7 @@ func staleViews(s *Service, c *Call) []string {
 	if !awaitsRows(c) {
 		return nil
 	}
-	if _, exists := c.Fabric.Collection(matview.Catalogue); exists {
+	if _, exists := c.Fabric.Collection(matview.Catalogue); exists || c.Fabric.Scope.Region != "" {
 		if views := viewsOf(s, c); views != nil {
 			return views.AllBehind()
 		}

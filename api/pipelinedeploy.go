@@ -67,7 +67,7 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 	if previous != nil && r.Locations == nil {
 		d.Locations = previous.Locations
 	}
-	if err := d.CheckLocations(); err != nil {
+	if err := cmp.Or(d.Place(c.Fabric, previous, plan, p.service.Exports.regions(c.Tenant, c.FabricName)), d.CheckLocations()); err != nil {
 		return PipelineInfo{}, err
 	}
 	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.rand))
@@ -211,12 +211,15 @@ func (p Pipelines) provision(ctx context.Context, c *Call, d, previous *pipeline
 		return AsError(err)
 	}
 	for _, target := range pipelinerunner.Targets(d.Name, plan.Program) {
+		if d.Regional() && d.Owns(target.Target) {
+			continue // each region creates its own
+		}
 		if err := p.ensureTarget(ctx, c, target); err != nil {
 			return err
 		}
 	}
-	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil {
-		return AsError(err)
+	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Regional() {
+		return orNil(err)
 	}
 	if err := pipelinerunner.DeclareLinks(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil).DB, d, previous, func(target, name, from string) error {
 		_, err := StreamsOf(p.service).Subscribe(ctx, c, target, name, from, SubscriptionSpec{Type: "failover", Scope: stream.ScopeGlobal, Pipeline: d.Name})
@@ -228,9 +231,12 @@ func (p Pipelines) provision(ctx context.Context, c *Call, d, previous *pipeline
 	if subscribed == "" {
 		return orNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
 	}
-	_, err := StreamsOf(p.service).Subscribe(ctx, c, subscribed, pipelinerunner.SubscriptionPrefix+d.Name, pipelinerunner.StartFrom(plan, subscribed),
-		SubscriptionSpec{Type: subscriptionTypeFor[plan.Program.Placement], Scope: stream.ScopeGlobal, Pipeline: d.Name})
+	_, err := StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Subscription(), pipelinerunner.StartFrom(plan, subscribed), pipelineSpec(d, plan))
 	return err
+}
+
+func pipelineSpec(d *pipelinerunner.Definition, plan *flow.Plan) SubscriptionSpec {
+	return SubscriptionSpec{Type: subscriptionTypeFor[plan.Program.Placement], Scope: stream.ScopeGlobal, Pipeline: d.Name}
 }
 
 // ensureTarget creates a stream or collection of a program, or checks that the existing one fits.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
@@ -42,6 +43,7 @@ type PipelineInfo struct {
 	Reads            string
 	Writes           []string
 	Placement        string
+	Regional         bool   // it runs in the regions of its input, and only they know its progress
 	Faults           string // the stream for messages that it cannot process
 	FaultMessages    int64  // the messages in that stream, including refused requests and failed queries of sinks
 	Counts           flow.Counts
@@ -59,6 +61,10 @@ type PipelineInfo struct {
 func (p Pipelines) Run(ctx context.Context, env compute.Env) {
 	root := &database{service: p.service, tenant: env.Tenant, name: env.Name, fabric: env.Fabric}
 	runner := pipelinerunner.New(pipelinerunner.Config{Env: env, RoundTrip: roundTrip,
+		Subscribe: func(ctx context.Context, d *pipelinerunner.Definition, plan *flow.Plan, from string) error {
+			_, err := StreamsOf(p.service).Subscribe(ctx, root.call(""), d.SubscribedStream(plan), d.Subscription(), from, pipelineSpec(d, plan))
+			return err
+		},
 		EnsureTarget: func(ctx context.Context, target *pipeline.Stream) error {
 			return p.ensureTarget(ctx, root.call(""), target)
 		}})
@@ -81,18 +87,21 @@ func findPipeline(c *Call, name string) (*pipelinerunner.Definition, error) {
 	if d == nil {
 		return nil, Fail(PipelineNotFound, "%s", quote(name))
 	}
+	if here := c.Fabric.Scope.Region; here != "" && !d.RunsIn(c.Fabric) {
+		return nil, Fail(WrongScope, "the pipeline %s does not run in region %s", quote(name), here)
+	}
 	return d, nil
 }
 
 // List returns the pipelines of the fabric that the caller may read, sorted by name.
 func (p Pipelines) List(_ context.Context, c *Call) ([]PipelineInfo, error) {
-	all, err := pipelinerunner.List(c.Fabric)
+	all, err := pipelinerunner.Defined(c.Fabric)
 	if err != nil {
 		return nil, AsError(err)
 	}
 	var out []PipelineInfo
 	for i := range all {
-		if readsWorker(c, all[i].Name) {
+		if readsWorker(c, all[i].Name) && (c.Fabric.Scope.Region == "" || all[i].RunsIn(c.Fabric)) {
 			out = append(out, p.describe(c, &all[i]))
 		}
 	}
@@ -118,7 +127,8 @@ func (p Pipelines) describe(c *Call, d *pipelinerunner.Definition) PipelineInfo 
 	entry, _ := p.service.pipelineRunners.Load(c.Fabric)
 	runner, _ := entry.(*pipelinerunner.Runner)
 	out := PipelineInfo{Name: d.Name, Text: d.Text, User: d.User, Deployed: d.DeployedAt, Active: !d.Stopped, Faults: d.Name + pipelinerunner.FaultsSuffix,
-		Locations: d.LocationNames(), BlockedReason: runner.BlockedReason(c.Fabric, d)}
+		Locations: d.LocationNames(), Regional: d.Regional(),
+		BlockedReason: cmp.Or(runner.BlockedReason(c.Fabric, d), p.service.Exports.blocked(c.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}))}
 	out.FaultMessages = faultMessages(c, out.Faults)
 	plan, err := runner.Plan(d)
 	if err != nil {
@@ -144,7 +154,7 @@ func (p Pipelines) progress(c *Call, d *pipelinerunner.Definition, plan *flow.Pl
 		}
 		return d.LocalProgress(c.Fabric, plan)
 	}
-	subscription, err := pipelineSubscription(c, d.Name, subscribed)
+	subscription, err := pipelineSubscription(c, d.Subscription(), subscribed)
 	if err != nil || subscription == nil {
 		return empty, stream.Translate(err)
 	}
@@ -170,7 +180,7 @@ func (p Pipelines) progress(c *Call, d *pipelinerunner.Definition, plan *flow.Pl
 
 // pipelineSubscription returns a pipeline's subscription to a stream, or nil.
 func pipelineSubscription(c *Call, name, subscribed string) (*partition.Subscription, error) {
-	return partition.Lookup(stream.NewLog(c.Fabric, subscribed, ""), pipelinerunner.SubscriptionPrefix+name)
+	return partition.Lookup(stream.NewLog(c.Fabric, subscribed, ""), name)
 }
 
 // Ask queries a table of a pipeline (pipeline.Program.Ask) with the rights of the caller. Each row is an array of the columns.
@@ -219,7 +229,7 @@ func (p Pipelines) unsubscribe(ctx context.Context, c *Call, name, subscribed st
 	if subscribed == "" {
 		return nil
 	}
-	subscription, err := pipelineSubscription(c, name, subscribed)
+	subscription, err := pipelineSubscription(c, pipelinerunner.SubscriptionPrefix+name, subscribed)
 	if errors.Is(err, delivery.ErrGone) || err == nil && subscription == nil {
 		return nil
 	}

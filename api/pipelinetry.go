@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -40,6 +41,9 @@ func (p Pipelines) Try(ctx context.Context, c *Call, text string, messages []Str
 		if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
 			return PipelineTrial{}, Fail(BadParameter, "%s is of the system", quote(name))
 		}
+		if _, err := scope.Locate(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 {
+			return PipelineTrial{}, err
+		}
 	}
 	out := PipelineTrial{Reads: pipelinerunner.InputNames(plan), Writes: pipelinerunner.OutputNames(plan), Warnings: programWarnings(c, plan.Program)}
 	env := p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil) // a trial consumes nothing
@@ -48,14 +52,19 @@ func (p Pipelines) Try(ctx context.Context, c *Call, text string, messages []Str
 	}
 	ctx, cancel := context.WithTimeout(ctx, pipelineTrialTimeout)
 	defer cancel()
-	v := c.Fabric.View()
+	parent, err := scope.Definitions(c.Fabric)
+	if err != nil {
+		return PipelineTrial{}, err
+	}
+	v, global := c.Fabric.View(), parent.View()
+	defer shut(global)
 	defer shut(v)
 	inputs := make([]pipelinerunner.TrialMessage, len(messages))
 	for i := range messages {
 		name, _ := messages[i].Properties.Get("stream")
 		inputs[i] = pipelinerunner.TrialMessage{Stream: name.Str(), Key: messages[i].Key, EventTime: messages[i].EventTime, Payload: messages[i].Payload}
 	}
-	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: v, Now: p.service.Now(), Random: p.service.rand.Uint64, Env: env}); err != nil {
+	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: v, Parent: global, Now: p.service.Now(), Random: p.service.rand.Uint64, Env: env}); err != nil {
 		return PipelineTrial{}, err
 	}
 	c.saw(c.Fabric.Seen())

@@ -169,6 +169,7 @@ type Config struct {
 // Service runs the verbs of one location. It is safe for concurrent use.
 type Service struct {
 	Declarations Declarations
+	Exports      Exports
 
 	planet       Planet
 	access       *access.Access
@@ -238,6 +239,7 @@ func New(cfg Config) *Service {
 	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here, s.clock)}
 	s.cursors.Location, s.transactions.Location = here, here
 	s.Declarations = openDeclarations(&cfg)
+	s.Exports.attach(s)
 	s.functions = newFunctionRuntime(&cfg)
 	s.endUsers = newEndUserRegistry(&cfg, s)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes

@@ -29,6 +29,9 @@ type Pipeline struct {
 	Warnings  []string            `json:"warnings"`  // effects of the deployment that its author may not expect
 	Created   []string            `json:"created"`   // streams and collections that the deployment has made
 
+	// Regional reports that it runs in the regions of its input. Only a client of one of them (InRegion) gets its progress.
+	Regional bool `json:"regional,omitempty"`
+
 	// FaultMessages counts the messages in the stream FaultsTo, including failed requests and queries of sinks. It is 0 for a caller who may not read them.
 	FaultMessages int64 `json:"faultMessages"`
 

@@ -109,6 +109,13 @@ func startPipelines(h *hosted) (stop func()) {
 	return h.startRunner(api.PipelinesOf(h.node.web.service).Run)
 }
 
+func startExports(h *hosted) (stop func()) {
+	if h.fabric.Scope.Region == "" {
+		return func() {}
+	}
+	return h.startRunner(func(ctx context.Context, e compute.Env) { h.node.web.service.Exports.Run(ctx, e, h.reg.ID) })
+}
+
 func startPresence(h *hosted) (stop func()) {
 	rooms := presence.New(h.node.cfg.Location.Name, h.node.env, h.sendOfRooms)
 	rooms.OnShared = h.node.nudge

@@ -1,7 +1,6 @@
 package pipelinerunner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -236,9 +235,12 @@ func (o *Output) place(v *fabric.View, row *flow.Row, m *codec.Message) error {
 	}
 	here := o.region.scope.Region
 	if len(m.Key) == 0 || row.Into.Sink.Kind != "" {
-		m.Key = []byte(cmp.Or(o.subject, here))
+		m.Key = []byte(o.subject)
 	}
 	if coll, ok := v.Collection(row.Into.Target); ok && coll.Placement != nil && row.Into.Sink.Kind == "" {
+		if len(m.Key) == 0 && coll.Placement.By != "" {
+			m.Key = []byte(here)
+		}
 		target, err := coll.Placement.RegionOfValue(value.String(string(m.Key)))
 		if err != nil || target != "" && target != here {
 			return fmt.Errorf("the key of a message for %s does not belong to region %s", errcode.Quote(coll.Name), here)

@@ -76,8 +76,12 @@ func (q *request) listDeployments() error {
 
 // functionMetricsValue describes the metrics of a function.
 func functionMetricsValue(f *api.FunctionStats) value.Value {
-	return value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
+	out := value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
 		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Partitions, partitionValue)), member("connections", each(f.Connections, connectionValue)))
+	if f.BlockedReason != "" {
+		out = out.With("waits", value.String(f.BlockedReason))
+	}
+	return out
 }
 
 func (q *request) deployFunction() error {

@@ -20,7 +20,7 @@ func pipelineValue(p *api.PipelineInfo) value.Value {
 		member("writes", textArray(p.Writes)), str("placement", p.Placement), str("faultStream", p.Faults), str("waits", p.BlockedReason),
 		count("events", int64(p.Counts.Events)), count("rows", int64(p.Counts.Rows)), count("late", int64(p.Counts.Late)), count("faults", int64(p.Counts.Faults)),
 		count("faultMessages", p.FaultMessages), count("backlog", p.Backlog), member("slices", partitions), member("locations", textArray(p.Locations)), member("warnings", textArray(p.Warnings)), member("created", textArray(p.Created)),
-		member("connections", each(p.Connections, connectionValue)))
+		member("regional", value.Bool(p.Regional)), member("connections", each(p.Connections, connectionValue)))
 }
 
 func connectionValue(c *api.Connection) value.Value {

@@ -114,13 +114,13 @@ var shapes = map[string]string{
 	"ApplicationObject": `{kind: string, name: string}`,
 	"ApplicationChange": `{action: string, kind: string, name: string, details: [string], destructive?: string}`,
 
-	"Pipeline": `{name: string, text: string, user: string, deployed: string, active: boolean, reads: string, writes: [string], placement: string, faultStream: string, faultMessages: integer, waits: string,
+	"Pipeline": `{name: string, text: string, user: string, deployed: string, active: boolean, reads: string, writes: [string], placement: string, regional: boolean, faultStream: string, faultMessages: integer, waits: string,
 		events: integer, rows: integer, late: integer, faults: integer, backlog: integer, locations: [string], warnings: [string], created: [string], connections: [WorkerConnection],
 		slices: [{name: string, home: string, backlog: integer, waits: string, events: integer, rows: integer, faults: integer, bytes: integer, watermark: integer,
 		stateLost: boolean, heldBy?: {stream: string, location: string}}], bytes: integer, watermark: integer, stateLost: boolean, heldBy?: {stream: string, location: string}}`,
 	"WorkerConnection": `{use: string, kind: string, name: string, count: integer, backlog: integer}`,
 	"Deployment": `{name: string, version: string, deployed: string, user: string, roles?: [string], stream?: string, attempts?: integer, schedule?: string, hosts?: [string], secrets?: [string], public?: boolean, path?: string, language?: string, ...FunctionOptions,
-		figures?: {calls: integer, failed: integer, failing: boolean, faultMessages: integer, ms: number, backlog: integer, connections: [WorkerConnection], slices: [{name: string, home: string, backlog: integer, waits?: string}]}}`,
+		figures?: {calls: integer, failed: integer, failing: boolean, waits?: string, faultMessages: integer, ms: number, backlog: integer, connections: [WorkerConnection], slices: [{name: string, home: string, backlog: integer, waits?: string}]}}`,
 
 	"FunctionOptions": `{strict?: boolean, action?: boolean, runAs?: string, tickets?: [string], limits?: {requestsPerSecond?: integer, queryMillisPerSecond?: integer, streams?: integer}}`,
 

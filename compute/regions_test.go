@@ -1,0 +1,184 @@
+package compute_test
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// outboxTest is a region with one member, and its parent with the collection totals.
+type outboxTest struct {
+	*testing.T
+	parent, eu *fabric.Fabric
+	outside    region.Policy
+}
+
+func (o *outboxTest) must(err error) {
+	if o.Helper(); err != nil {
+		o.Fatal(err)
+	}
+}
+
+func (o *outboxTest) open(in fabric.Scope) *fabric.Fabric {
+	f, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Scope: in})
+	o.must(err)
+	o.Cleanup(func() { o.must(f.Close()) })
+	o.must(f.Create(o.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "shop", Name: "fra"}))
+	return f
+}
+
+func withOutbox(t *testing.T, test func(*outboxTest)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := &outboxTest{T: t, outside: region.Forward}
+		o.parent = o.open(fabric.Scope{})
+		o.eu = o.open(fabric.Scope{Region: "eu", Parent: func() *fabric.Fabric { return o.parent }})
+		_, err := o.parent.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "totals", Type: fabric.DocumentCollection}, nil)
+		o.must(cmp.Or(err, reserved.Ensure(t.Context(), o.eu, reserved.Exports)))
+		test(o)
+	})
+}
+
+func (o *outboxTest) write(f *fabric.Fabric, w fabric.Write) {
+	_, err := f.Commit(o.Context(), fabric.Transaction{Writes: []fabric.Write{w}})
+	o.must(err)
+}
+
+func (o *outboxTest) add(owner string, content export.Content, docs ...string) {
+	for i, doc := range docs {
+		w, err := export.NewQueue(o.eu, export.Owner{Kind: export.Pipeline, Name: owner}, uint64(100-i)).Add(export.Row{Content: content, Target: "totals", Table: true, Value: doc})
+		o.must(err)
+		o.write(o.eu, w)
+	}
+}
+
+func (o *outboxTest) sender() *export.Sender {
+	alone := func(context.Context, clock.Vector) error { return nil }
+	return &export.Sender{Fabric: o.eu, ID: "eu1", Location: "fra", Clock: env.RealClock(), AwaitCopy: alone,
+		Region: func() region.Region { return region.Region{Name: "eu", Outside: o.outside} },
+		Exists: func(owner export.Owner) (bool, error) { return owner.Name != "dropped", nil },
+		Send: func(ctx context.Context, b *export.Batch) (export.Position, error) {
+			return export.Receive(ctx, o.parent, b, alone)
+		}}
+}
+
+// drain runs a new sender, as after a restart.
+func (o *outboxTest) drain() {
+	var err error
+	for s, more := o.sender(), true; more; o.must(err) {
+		more, err = s.Step(o.Context())
+	}
+}
+
+func (o *outboxTest) want(f *fabric.Fabric, collection string, want int64) {
+	o.Helper()
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	coll, _ := v.Collection(collection)
+	if n, err := v.Estimate(coll); err != nil || n != want {
+		o.Fatalf("%s has %d rows, want %d: %v", collection, n, want, err)
+	}
+}
+
+func TestExportSurvivesLostRepliesAndRivals(t *testing.T) {
+	withOutbox(t, func(o *outboxTest) {
+		lost, rows := errcode.Fail(errcode.RegionUnreachable, "lost"), int64(0)
+		for _, fault := range []string{"rival", "request", "reply", "rival"} {
+			o.add("p", export.Content{}, `{}`, `{}`)
+			s := o.sender()
+			send := s.Send
+			s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
+				switch {
+				case len(b.Rows) == 0:
+				case fault == "rival":
+					o.drain()
+				case fault == "reply":
+					_, err := send(ctx, b)
+					return export.Position{}, cmp.Or[error](err, lost)
+				default:
+					return export.Position{}, lost
+				}
+				return send(ctx, b)
+			}
+			if _, err := s.Step(o.Context()); err == nil {
+				o.Fatal(fault, "is not noticed")
+			}
+			o.drain()
+			rows += 2
+			o.want(o.parent, "totals", rows)
+			o.want(o.eu, reserved.Exports, 0)
+		}
+	})
+}
+
+func TestExportHoldsRowsAndReportsRefusals(t *testing.T) {
+	withOutbox(t, func(o *outboxTest) {
+		o.outside = region.Aggregates
+		o.add("dropped", export.Content{}, `{}`)
+		o.add("raw", export.Content{}, `{"_key":"k","n":1}`, `{"_key":"no key"}`, `{"_key":"k","n":2}`, `{"_key":"k","n":3}`)
+		o.add("sums", export.Content{Totals: true}, `{}`)
+		o.drain()
+		o.want(o.parent, "totals", 1)
+		o.want(o.eu, reserved.Exports, 4)
+		o.outside = region.Forward
+		o.drain()
+		o.want(o.parent, "totals", 2)
+		o.want(o.eu, "raw-faults", 1)
+		if d, _, _ := o.parent.Get(o.Context(), "totals", "eu:k"); string(d.Text) != `{"n":3}` {
+			o.Errorf("the last row is %s", d.Text)
+		}
+	})
+}
+
+// TestExportReadsVersion1 also has another member take over.
+func TestExportReadsVersion1(t *testing.T) {
+	withOutbox(t, func(o *outboxTest) {
+		row := value.Lazy([]byte(`{"table":true,"target":"totals","value":"{}","version":1}`))
+		o.write(o.eu, fabric.NewWrite(fabric.Insert, reserved.Exports, "pipeline:p:1:1:1", row))
+		o.write(o.eu, fabric.NewWrite(fabric.Insert, reserved.Exports, "pipeline:p:1:1:2", row))
+		o.must(reserved.Ensure(o.Context(), o.parent, reserved.ExportCursors))
+		cursor := `{"keys":["pipeline:p:1:1:1"],"read":"` + o.eu.Seen().String() + `","sender":"lon","version":1}`
+		o.write(o.parent, fabric.NewWrite(fabric.Insert, reserved.ExportCursors, "eu1", value.Lazy([]byte(cursor))))
+		ctx, cancel := context.WithTimeout(o.Context(), 15*time.Second)
+		defer cancel()
+		o.sender().Run(ctx)
+		o.want(o.parent, "totals", 1)
+		o.want(o.eu, reserved.Exports, 0)
+	})
+}
+
+func TestSweepWaitsForAllMembers(t *testing.T) {
+	withOutbox(t, func(o *outboxTest) {
+		var removed atomic.Int32
+		go func() {
+			_ = compute.Env{Fabric: o.eu, Clock: env.RealClock()}.SweepRegion(o.Context(), func() ([]compute.SubscriptionID, error) { return make([]compute.SubscriptionID, 1), nil },
+				func(context.Context, compute.SubscriptionID) error { removed.Add(1); return nil })
+		}()
+		time.Sleep(time.Minute)
+		if removed.Load() != 0 {
+			o.Fatal("the subscription was removed before the drop was stable")
+		}
+		o.write(o.parent, fabric.NewWrite(fabric.Insert, "totals", "", value.Object()))
+		o.parent.SetWatermark(o.parent.Seen().Newest())
+		o.parent.SetStable(o.parent.Seen())
+		time.Sleep(time.Minute)
+		if removed.Load() != 1 {
+			o.Fatal("the subscription stays")
+		}
+	})
+}
