@@ -66,6 +66,7 @@ var tested = map[string]string{
 	"reference/cli.md":           "sh text",   // cmd/selvedge
 	"reference/pipelines.md":     "sql",       // compute/pipeline/flow
 
+	"guides/regional-compute.md":    "sql",             // node
 	"reference/function-globals.md": "js",              // compute/quickjs
 	"guides/first-application.md":   "sh diff ts c8ql", // cmd/selvedge
 	"reference/project.md":          "yaml",            // likewise

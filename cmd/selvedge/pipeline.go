@@ -140,7 +140,11 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	if p.Late > 0 {
 		fmt.Fprintln(w, "An event is late when its window ends before the watermark. One with a newer time, or without a time, makes older ones late: @App:lateness allows more disorder.")
 	}
-	fmt.Fprintf(w, "It runs at %s.\n", locationsText(p.Locations))
+	if p.Regional {
+		fmt.Fprintln(w, "It runs in each region of its input. Only --region shows the counts, for that region.")
+	} else {
+		fmt.Fprintf(w, "It runs at %s.\n", locationsText(p.Locations))
+	}
 	if p.StateLost {
 		fmt.Fprintln(w, "Some of its windows and totals have begun again, because they were local to a location that is gone.")
 	}

@@ -27,6 +27,9 @@ func (d *Definition) RunsIn(f *fabric.Fabric) bool {
 	return d.Regional() && scope.Reads(f, d.placedInput)
 }
 
+// maxRegionalName keeps the name of the subscription within 64 bytes.
+const maxRegionalName = 40
+
 // Subscription names the subscription of the input. A region may learn of a drop and a new deployment at once, so there the names differ.
 func (d *Definition) Subscription() string {
 	if d.Regional() {
@@ -40,6 +43,9 @@ func (d *Definition) Place(f *fabric.Fabric, previous *Definition, plan *flow.Pl
 	input, placement := placedInput(f, plan)
 	if d.placedInput = input; previous != nil && previous.placedInput != input {
 		return errcode.Fail(errcode.BadParameter, "a pipeline cannot gain, lose or change a placed input: drop it first; its backlog and what its windows hold is lost then")
+	}
+	if d.Regional() && len(d.Name) > maxRegionalName {
+		return d.refuse("has a name of at most %d bytes", maxRegionalName)
 	}
 	global, err := d.globalTargets(f, plan)
 	if err != nil {
