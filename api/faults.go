@@ -46,7 +46,7 @@ func (w Worker) find(ctx context.Context) (faults.Owner, []RequestDelivery, erro
 		if err != nil {
 			return faults.Owner{}, nil, err
 		}
-		if d.Regional() && w.Call.Fabric.Scope.Region == "" {
+		if d.Scope.Regional() && w.Call.Fabric.Scope.Region == "" {
 			return faults.Owner{}, nil, Fail(WrongScope, "the pipeline %s runs in regions: name one in the header %s", quote(w.Name), region.Header)
 		}
 		return d.FaultOwner(), d.Deliveries(w.env()), nil

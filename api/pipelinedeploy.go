@@ -67,7 +67,8 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 	if previous != nil && r.Locations == nil {
 		d.Locations = previous.Locations
 	}
-	if err := cmp.Or(d.Place(c.Fabric, previous, plan, p.service.Exports.regions(c.Tenant, c.FabricName)), d.CheckLocations()); err != nil {
+	d.Scope, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.regions(c.Tenant, c.FabricName), &d, previous, plan)
+	if err := cmp.Or(err, d.CheckLocations()); err != nil {
 		return PipelineInfo{}, err
 	}
 	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.rand))
@@ -211,14 +212,14 @@ func (p Pipelines) provision(ctx context.Context, c *Call, d, previous *pipeline
 		return AsError(err)
 	}
 	for _, target := range pipelinerunner.Targets(d.Name, plan.Program) {
-		if d.Regional() && d.Owns(target.Target) {
+		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, target.Target) {
 			continue // each region creates its own
 		}
 		if err := p.ensureTarget(ctx, c, target); err != nil {
 			return err
 		}
 	}
-	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Regional() {
+	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Scope.Regional() {
 		return orNil(err)
 	}
 	if err := pipelinerunner.DeclareLinks(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil).DB, d, previous, func(target, name, from string) error {
@@ -231,7 +232,7 @@ func (p Pipelines) provision(ctx context.Context, c *Call, d, previous *pipeline
 	if subscribed == "" {
 		return orNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
 	}
-	_, err := StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Subscription(), pipelinerunner.StartFrom(plan, subscribed), pipelineSpec(d, plan))
+	_, err := StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Scope.Subscription(d.Name), pipelinerunner.StartFrom(plan, subscribed), pipelineSpec(d, plan))
 	return err
 }
 

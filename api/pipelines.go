@@ -62,7 +62,7 @@ func (p Pipelines) Run(ctx context.Context, env compute.Env) {
 	root := &database{service: p.service, tenant: env.Tenant, name: env.Name, fabric: env.Fabric}
 	runner := pipelinerunner.New(pipelinerunner.Config{Env: env, RoundTrip: roundTrip,
 		Subscribe: func(ctx context.Context, d *pipelinerunner.Definition, plan *flow.Plan, from string) error {
-			_, err := StreamsOf(p.service).Subscribe(ctx, root.call(""), d.SubscribedStream(plan), d.Subscription(), from, pipelineSpec(d, plan))
+			_, err := StreamsOf(p.service).Subscribe(ctx, root.call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name), from, pipelineSpec(d, plan))
 			return err
 		},
 		EnsureTarget: func(ctx context.Context, target *pipeline.Stream) error {
@@ -87,7 +87,7 @@ func findPipeline(c *Call, name string) (*pipelinerunner.Definition, error) {
 	if d == nil {
 		return nil, Fail(PipelineNotFound, "%s", quote(name))
 	}
-	if here := c.Fabric.Scope.Region; here != "" && !d.RunsIn(c.Fabric) {
+	if here := c.Fabric.Scope.Region; here != "" && !d.Scope.Includes(c.Fabric) {
 		return nil, Fail(WrongScope, "the pipeline %s does not run in region %s", quote(name), here)
 	}
 	return d, nil
@@ -101,7 +101,7 @@ func (p Pipelines) List(_ context.Context, c *Call) ([]PipelineInfo, error) {
 	}
 	var out []PipelineInfo
 	for i := range all {
-		if readsWorker(c, all[i].Name) && (c.Fabric.Scope.Region == "" || all[i].RunsIn(c.Fabric)) {
+		if readsWorker(c, all[i].Name) && (c.Fabric.Scope.Region == "" || all[i].Scope.Includes(c.Fabric)) {
 			out = append(out, p.describe(c, &all[i]))
 		}
 	}
@@ -127,7 +127,7 @@ func (p Pipelines) describe(c *Call, d *pipelinerunner.Definition) PipelineInfo 
 	entry, _ := p.service.pipelineRunners.Load(c.Fabric)
 	runner, _ := entry.(*pipelinerunner.Runner)
 	out := PipelineInfo{Name: d.Name, Text: d.Text, User: d.User, Deployed: d.DeployedAt, Active: !d.Stopped, Faults: d.Name + pipelinerunner.FaultsSuffix,
-		Locations: d.LocationNames(), Regional: d.Regional(),
+		Locations: d.LocationNames(), Regional: d.Scope.Regional(),
 		BlockedReason: cmp.Or(runner.BlockedReason(c.Fabric, d), p.service.Exports.blocked(c.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}))}
 	out.FaultMessages = faultMessages(c, out.Faults)
 	plan, err := runner.Plan(d)
@@ -154,7 +154,7 @@ func (p Pipelines) progress(c *Call, d *pipelinerunner.Definition, plan *flow.Pl
 		}
 		return d.LocalProgress(c.Fabric, plan)
 	}
-	subscription, err := pipelineSubscription(c, d.Subscription(), subscribed)
+	subscription, err := pipelineSubscription(c, d.Scope.Subscription(d.Name), subscribed)
 	if err != nil || subscription == nil {
 		return empty, stream.Translate(err)
 	}

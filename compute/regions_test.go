@@ -43,7 +43,6 @@ func (o *outboxTest) open(in fabric.Scope) *fabric.Fabric {
 }
 
 func withOutbox(t *testing.T, test func(*outboxTest)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := &outboxTest{T: t, outside: region.Forward}
 		o.parent = o.open(fabric.Scope{})
@@ -96,6 +95,7 @@ func (o *outboxTest) want(f *fabric.Fabric, collection string, want int64) {
 }
 
 func TestExportSurvivesLostRepliesAndRivals(t *testing.T) {
+	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		lost, rows := errcode.Fail(errcode.RegionUnreachable, "lost"), int64(0)
 		for _, fault := range []string{"rival", "request", "reply", "rival"} {
@@ -127,6 +127,7 @@ func TestExportSurvivesLostRepliesAndRivals(t *testing.T) {
 }
 
 func TestExportHoldsRowsAndReportsRefusals(t *testing.T) {
+	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		o.outside = region.Aggregates
 		o.add("dropped", export.Content{}, `{}`)
@@ -147,6 +148,7 @@ func TestExportHoldsRowsAndReportsRefusals(t *testing.T) {
 
 // TestExportReadsVersion1 also has another member take over.
 func TestExportReadsVersion1(t *testing.T) {
+	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		row := value.Lazy([]byte(`{"table":true,"target":"totals","value":"{}","version":1}`))
 		o.write(o.eu, fabric.NewWrite(fabric.Insert, reserved.Exports, "pipeline:p:1:1:1", row))
@@ -163,6 +165,7 @@ func TestExportReadsVersion1(t *testing.T) {
 }
 
 func TestSweepWaitsForAllMembers(t *testing.T) {
+	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		var removed atomic.Int32
 		go func() {

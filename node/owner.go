@@ -105,15 +105,17 @@ func startTriggers(h *hosted) (stop func()) {
 	return h.startRunner(api.FunctionsOf(h.node.web.service).Run)
 }
 
+// startPipelines also starts the outbox of a region, which functions use too.
 func startPipelines(h *hosted) (stop func()) {
-	return h.startRunner(api.PipelinesOf(h.node.web.service).Run)
-}
-
-func startExports(h *hosted) (stop func()) {
-	if h.fabric.Scope.Region == "" {
-		return func() {}
-	}
-	return h.startRunner(func(ctx context.Context, e compute.Env) { h.node.web.service.Exports.Run(ctx, e, h.reg.ID) })
+	service := h.node.web.service
+	return h.startRunner(func(ctx context.Context, e compute.Env) {
+		var outbox sync.WaitGroup
+		defer outbox.Wait()
+		if e.Fabric.Scope.Region != "" {
+			outbox.Go(func() { service.Exports.Run(ctx, e, h.reg.ID) })
+		}
+		api.PipelinesOf(service).Run(ctx, e)
+	})
 }
 
 func startPresence(h *hosted) (stop func()) {

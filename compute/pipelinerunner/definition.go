@@ -16,7 +16,7 @@ import (
 //
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
 //	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS",
-//	      "placed": STREAM}
+//	      "placed": STREAM, "placedSince": "MS"}
 //
 // Empty members are omitted. Definition explains each of them.
 const Collection = reserved.Pipelines
@@ -33,8 +33,8 @@ type Definition struct {
 	DeployedAt       int64  // Unix milliseconds
 	Stopped          bool   // messages wait for the pipeline
 	Locations        string // the comma-separated locations that may run it; empty for all
+	Scope            Scope
 
-	placedInput string // the input of a regional pipeline; empty for others
 	stream      string // the stream of the subscription, when that is not the first input
 	id          string // differs each time that the pipeline is created; empty when needsID is false
 	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
@@ -72,7 +72,7 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 // optionalStrings maps the names of the optional string members of the document to their fields.
 func (d *Definition) optionalStrings() map[string]*string {
 	return map[string]*string{"stream": &d.stream, "id": &d.id, "starts": &d.starts, "locations": &d.Locations, "sends": &d.formerSinks, "unnamed": &d.legacyFingerprint,
-		"created": &d.created, "outbox": &d.outboxSince, "placed": &d.placedInput}
+		"created": &d.created, "outbox": &d.outboxSince, "placed": &d.Scope.input, "placedSince": &d.Scope.since}
 }
 
 // Document returns the stored form of the definition.

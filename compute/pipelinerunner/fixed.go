@@ -23,8 +23,8 @@ func localPrefix(writer clock.Origin) string { return writer.String() + "/" }
 
 // CheckLocations refuses a list of locations for a pipeline whose partitions cannot move.
 func (d *Definition) CheckLocations() error {
-	if d.Regional() && d.Locations != "" {
-		return d.refuse("cannot be limited to a list of locations")
+	if d.Scope.Regional() && d.Locations != "" {
+		return d.Scope.refuse("cannot be limited to a list of locations")
 	}
 	if program, err := pipeline.Read(d.Text); err == nil && d.Locations != "" && program.LocalState && program.Placement != pipeline.Everywhere {
 		return errcode.Fail(errcode.BadParameter, "a pipeline with @App:state('local') runs where its messages are published: remove the annotation or the list of locations")

@@ -89,7 +89,7 @@ func (d *Definition) outboxStart() int64 {
 // DeclareOutbox creates the subscription of the outbox of a definition that was just stored. The sender would do that only after some seconds.
 // It remains the fallback, because a location that is cut off may still replace a program.
 func (d *Definition) DeclareOutbox(ctx context.Context, env compute.Env) {
-	if !d.HasOutbox() || !d.RunsIn(env.Fabric) {
+	if !d.HasOutbox() || !d.Scope.Includes(env.Fabric) {
 		return
 	}
 	from := time.UnixMilli(d.outboxStart()).UTC().Format(time.RFC3339Nano)
@@ -137,7 +137,7 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 // retireFormerSinks removes the former sinks from the definition once the outbox is empty. That change restarts the pipeline at all locations.
 func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 	d := &r.program.def
-	if d.Regional() {
+	if d.Scope.Regional() {
 		return // other regions may still have rows
 	}
 	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {

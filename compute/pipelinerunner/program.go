@@ -74,7 +74,7 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 			return run, true, err
 		}
 	}
-	if p.def.Regional() { // its state can arrive before its definition
+	if p.def.Scope.Regional() { // its state can arrive before its definition
 		return nil, false, errcode.Fail(errcode.RegionUnreachable, "another member has run a program that this location does not have yet; if that persists, drop the pipeline and deploy it again")
 	}
 	p.log.Warn("the windows and totals of a pipeline begin again: no program is known that has stored them", "pipeline", p.def.Name)

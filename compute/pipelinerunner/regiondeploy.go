@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -14,42 +15,52 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// A pipeline whose input is placed is regional: it runs once in each region of that input, and not in the parent.
+// Scope says where a pipeline runs. One whose input is placed is regional: it runs once in each region of that input, and not in the
+// parent. Others have the zero value.
+type Scope struct {
+	input string // the placed stream
+	since string // the first deployment, in Unix milliseconds
+}
 
 // Regional reports whether the pipeline runs in regions.
-func (d *Definition) Regional() bool { return d.placedInput != "" }
+func (sc Scope) Regional() bool { return sc.input != "" }
 
-// RunsIn reports whether a fabric or region runs the pipeline.
-func (d *Definition) RunsIn(f *fabric.Fabric) bool {
+// Includes reports whether a fabric or region runs the pipeline.
+func (sc Scope) Includes(f *fabric.Fabric) bool {
 	if f.Scope.Region == "" {
-		return !d.Regional()
+		return !sc.Regional()
 	}
-	return d.Regional() && scope.Reads(f, d.placedInput)
+	return sc.Regional() && scope.Reads(f, sc.input)
 }
 
 // maxRegionalName keeps the name of the subscription within 64 bytes.
 const maxRegionalName = 40
 
-// Subscription names the subscription of the input. A region may learn of a drop and a new deployment at once, so there the names differ.
-func (d *Definition) Subscription() string {
-	if d.Regional() {
-		return SubscriptionPrefix + d.Name + ":" + d.created
+// Subscription names a pipeline's subscription of its input. A region may learn of a drop and a new deployment at once, so there the names differ.
+func (sc Scope) Subscription(owner string) string {
+	if sc.Regional() {
+		return SubscriptionPrefix + owner + ":" + sc.since
 	}
-	return SubscriptionPrefix + d.Name
+	return SubscriptionPrefix + owner
 }
 
-// Place decides whether a new definition is regional. It refuses a program that regions cannot run, or that their policies forbid.
-func (d *Definition) Place(f *fabric.Fabric, previous *Definition, plan *flow.Plan, regions []region.Region) error {
+// ChooseScope returns the scope of a new definition. It refuses a program that regions cannot run, or that their policies forbid.
+func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definition, plan *flow.Plan) (sc Scope, err error) {
 	input, placement := placedInput(f, plan)
-	if d.placedInput = input; previous != nil && previous.placedInput != input {
-		return errcode.Fail(errcode.BadParameter, "a pipeline cannot gain, lose or change a placed input: drop it first; its backlog and what its windows hold is lost then")
+	if previous != nil {
+		sc = previous.Scope
+	} else if input != "" {
+		sc = Scope{input: input, since: strconv.FormatInt(d.DeployedAt, 10)}
 	}
-	if d.Regional() && len(d.Name) > maxRegionalName {
-		return d.refuse("has a name of at most %d bytes", maxRegionalName)
+	switch {
+	case sc.input != input:
+		return sc, errcode.Fail(errcode.BadParameter, "a pipeline cannot gain, lose or change a placed input: drop it first; its backlog and what its windows hold is lost then")
+	case sc.Regional() && len(d.Name) > maxRegionalName:
+		return sc, sc.refuse("has a name of at most %d bytes", maxRegionalName)
 	}
-	global, err := d.globalTargets(f, plan)
+	global, err := sc.globalTargets(f, d.Name, plan)
 	if err != nil {
-		return err
+		return sc, err
 	}
 	for _, s := range plan.Program.Streams {
 		content, isGlobal := global[s]
@@ -59,7 +70,7 @@ func (d *Definition) Place(f *fabric.Fabric, previous *Definition, plan *flow.Pl
 			}
 		}
 	}
-	return err
+	return sc, err
 }
 
 func placedInput(f *fabric.Fabric, plan *flow.Plan) (string, *region.Placement) {
@@ -71,42 +82,42 @@ func placedInput(f *fabric.Fabric, plan *flow.Plan) (string, *region.Placement) 
 	return "", nil
 }
 
-// Owns reports whether a stream is the pipeline's stream of faults, log lines or requests.
-func (d *Definition) Owns(target string) bool {
-	return target == d.Name+FaultsSuffix || target == d.Name+LogSuffix || target == d.Name+OutboxSuffix
+// IsOwnStream reports whether a target is a pipeline's stream of faults, log lines or requests.
+func IsOwnStream(owner, target string) bool {
+	return target == owner+FaultsSuffix || target == owner+LogSuffix || target == owner+OutboxSuffix
 }
 
 // globalTargets checks a program against the placements in a parent. For a regional one it returns the global tables and outputs.
-func (d *Definition) globalTargets(parent *fabric.Fabric, plan *flow.Plan) (map[*pipeline.Stream]export.Content, error) {
-	if !d.Regional() {
-		return nil, d.checkUnplaced(parent, plan)
+func (sc Scope) globalTargets(parent *fabric.Fabric, owner string, plan *flow.Plan) (map[*pipeline.Stream]export.Content, error) {
+	if !sc.Regional() {
+		return nil, checkUnplaced(parent, owner, plan)
 	}
 	_, input := placedInput(parent, plan)
 	if input == nil {
-		return nil, errcode.Fail(errcode.CollectionNotFound, "the placed stream %s, which the pipeline reads, does not exist", errcode.Quote(d.placedInput))
+		return nil, errcode.Fail(errcode.CollectionNotFound, "the placed stream %s, which the pipeline reads, does not exist", errcode.Quote(sc.input))
 	}
 	if reason := unsupportedInRegions(plan); reason != "" {
-		return nil, d.refuse("cannot have %s", reason)
+		return nil, sc.refuse("cannot have %s", reason)
 	}
 	global := map[*pipeline.Stream]export.Content{}
-	for _, s := range Targets(d.Name, plan.Program) {
+	for _, s := range Targets(owner, plan.Program) {
 		name := cmp.Or(s.ChangesOf, s.Target)
 		coll, exists := parent.Collection(name)
 		switch placement, quoted := scope.Placement(parent, name), errcode.Quote(name); {
-		case d.Owns(name) && (placement != nil || s.Table):
-			return nil, d.refuse("needs the name %s for a stream of its own: choose another name for the pipeline", quoted)
-		case d.Owns(name):
+		case IsOwnStream(owner, name) && (placement != nil || s.Table):
+			return nil, sc.refuse("needs the name %s for a stream of its own: choose another name for the pipeline", quoted)
+		case IsOwnStream(owner, name):
 		case placement != nil && !scope.Covers(placement, input):
-			return nil, d.refuse("cannot use %s, which is not placed in all of them", quoted)
+			return nil, sc.refuse("cannot use %s, which is not placed in all of them", quoted)
 		case placement != nil && name == plan.Program.Late && len(placement.Here) == 0:
-			return nil, d.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
+			return nil, sc.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
 		case placement != nil:
 		case s.Local || exists && coll.Local:
-			return nil, d.refuse("cannot use the local %s: give that a placement instead", quoted)
+			return nil, sc.refuse("cannot use the local %s: give that a placement instead", quoted)
 		case name == plan.Program.Late:
-			return nil, d.refuse("keeps its late events there: create %s with the placement `here`", quoted)
+			return nil, sc.refuse("keeps its late events there: create %s with the placement `here`", quoted)
 		case s.Output && readsOrChanges(plan.Program, name):
-			return nil, d.refuse("can either join the global %s or insert into it, and cannot update it: insert into a global stream, and read that with another pipeline", quoted)
+			return nil, sc.refuse("can either join the global %s or insert into it, and cannot update it: insert into a global stream, and read that with another pipeline", quoted)
 		default:
 			groups, totals := plan.Program.Totals(s)
 			global[s] = export.Content{Totals: totals, Groups: groups}
@@ -115,12 +126,12 @@ func (d *Definition) globalTargets(parent *fabric.Fabric, plan *flow.Plan) (map[
 	return global, nil
 }
 
-func (d *Definition) refuse(format string, args ...any) error {
-	return errcode.Fail(errcode.PipelineInvalid, "the pipeline runs in the regions of %s, so it %s", errcode.Quote(d.placedInput), fmt.Sprintf(format, args...))
+func (sc Scope) refuse(format string, args ...any) error {
+	return errcode.Fail(errcode.PipelineInvalid, "the pipeline runs in the regions of %s, so it %s", errcode.Quote(sc.input), fmt.Sprintf(format, args...))
 }
 
-func (d *Definition) checkUnplaced(f *fabric.Fabric, plan *flow.Plan) error {
-	for _, s := range Targets(d.Name, plan.Program) {
+func checkUnplaced(f *fabric.Fabric, owner string, plan *flow.Plan) error {
+	for _, s := range Targets(owner, plan.Program) {
 		if name := cmp.Or(s.ChangesOf, s.Target); scope.Placement(f, name) != nil {
 			return errcode.Fail(errcode.PipelineInvalid, "%s is stored in regions, and only a pipeline that is deployed with a placed input runs there", errcode.Quote(name))
 		}

@@ -30,10 +30,10 @@ func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 	r.prunePlans(all)
 	var version strings.Builder
 	for _, d := range all {
-		if !d.RunsIn(r.cfg.Fabric) {
+		if !d.Scope.Includes(r.cfg.Fabric) {
 			continue
 		}
-		version.WriteString(d.Subscription() + " ")
+		version.WriteString(d.Scope.Subscription(d.Name) + " ")
 		tasks = append(tasks, r.sourcesTask(d), compute.Task{Name: d.Name, Version: d, Run: func(ctx context.Context, healthy func()) error {
 			if err := r.provision(ctx, &d); err != nil || d.Stopped {
 				return err
@@ -55,14 +55,14 @@ func (r *Runner) provision(ctx context.Context, d *Definition) error {
 		return compute.ErrRestart
 	}
 	for _, s := range Targets(d.Name, plan.Program) {
-		if d.Owns(s.Target) {
+		if IsOwnStream(d.Name, s.Target) {
 			err = errors.Join(err, stream.Ensure(ctx, f, s.Target, false))
 		}
 	}
 	if err := errors.Join(err, reserved.Ensure(ctx, f, reserved.Exports), RequireCells(ctx, f, plan.Program)); err != nil {
 		return err
 	}
-	from := StartFrom(plan, d.placedInput)
+	from := StartFrom(plan, d.Scope.input)
 	if from == stream.FromLatest {
 		from = time.UnixMilli(d.FaultOwner().Since).UTC().Format(time.RFC3339Nano)
 	}
@@ -78,7 +78,7 @@ func (r *Runner) sweepRegion(ctx context.Context, _ func()) error {
 		stored, storedErr := r.cfg.StoredSubscriptions(SubscriptionPrefix)
 		all, err := Defined(r.cfg.Fabric)
 		return slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool {
-			return !r.isOfPipeline(id) || slices.ContainsFunc(all, func(d Definition) bool { return d.Subscription() == id.Name || d.needsOutbox(id.Name) })
+			return !r.isOfPipeline(id) || slices.ContainsFunc(all, func(d Definition) bool { return d.Scope.Subscription(d.Name) == id.Name || d.needsOutbox(id.Name) })
 		}), errors.Join(storedErr, err)
 	}
 	return r.cfg.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error {
@@ -104,7 +104,7 @@ type regionStep struct {
 // beginScope checks the placements after each change of the schema, because a collection can be dropped and created with another.
 func (r *pipelineRun) beginScope() (*regionStep, error) {
 	d := &r.program.def
-	if !d.Regional() && !r.Fabric.Schema().HasPlaced() {
+	if !d.Scope.Regional() && !r.Fabric.Schema().HasPlaced() {
 		return nil, nil
 	}
 	parent, err := scope.Definitions(r.Fabric)
@@ -112,12 +112,12 @@ func (r *pipelineRun) beginScope() (*regionStep, error) {
 		return nil, err
 	}
 	if current := parent.Schema(); current != r.checked {
-		if r.global, err = d.globalTargets(parent, r.program.plan); err != nil {
+		if r.global, err = d.Scope.globalTargets(parent, d.Name, r.program.plan); err != nil {
 			return nil, err
 		}
 		r.checked = current
 	}
-	if !d.Regional() {
+	if !d.Scope.Regional() {
 		return nil, nil
 	}
 	for _, s := range r.program.plan.Program.Streams {

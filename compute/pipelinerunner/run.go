@@ -26,7 +26,7 @@ type pipelineRun struct {
 	wake    chan struct{} // holds one element when the next step should not wait
 
 	checked *schema.Schema                      // of the parent, when global was computed
-	global  map[*pipeline.Stream]export.Content // Definition.globalTargets
+	global  map[*pipeline.Stream]export.Content // Scope.globalTargets
 }
 
 // runPipeline implements compute.Task.Run for a definition.

@@ -91,7 +91,7 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 // pipelineTask runs a pipeline. One that is stopped or limited to other locations has a task too, so that it is cleaned up when it is dropped.
 func (r *Runner) pipelineTask(d Definition) compute.Task {
 	run := func(ctx context.Context, healthy func()) error {
-		if d.Stopped || d.Regional() || !d.RunsAt(r.cfg.Location) {
+		if d.Stopped || d.Scope.Regional() || !d.RunsAt(r.cfg.Location) {
 			return nil
 		}
 		return runPipeline(ctx, &r.cfg, &d, healthy)

@@ -33,7 +33,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 	if err != nil {
 		return nil, err
 	}
-	name := r.program.def.Subscription()
+	name := r.program.def.Scope.Subscription(r.program.def.Name)
 	subscription, err := partition.Lookup(log, name)
 	if err != nil {
 		return nil, err
