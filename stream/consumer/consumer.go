@@ -3,6 +3,7 @@ package consumer
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
@@ -150,7 +151,7 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 		fault := value.Object(origin...).With("error", value.String(reason)).With("event", event)
 		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{{Key: key, Value: fault, Depth: depth + 1, Fault: true}})
 	}
-	if c.subjectClosed(string(m.Key)) { // the fault would bring erased data back
+	if c.subjectClosed(m) { // the fault would bring erased data back
 		return MarkUnavailable(forward("", ClosedSubject, value.Object(envelope(c.Stream, m)...)))
 	}
 	err := forward(string(m.Key), reason, Event(c.Stream, m))
@@ -173,13 +174,17 @@ func SubjectClosed(in fabric.Scope, v *fabric.View, key string) bool {
 	return code == fabric.SubjectErased || code == fabric.SubjectMoved
 }
 
-func (c Consumer) subjectClosed(key string) bool {
+// subjectClosed asks the top-level members of a message whose key names no data subject.
+func (c Consumer) subjectClosed(m *stream.LeasedMessage) bool {
 	if c.Fabric.Scope.Region == "" {
 		return false
 	}
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
-	return SubjectClosed(c.Fabric.Scope, v, key)
+	if subject, named := region.SubjectOf(string(m.Key)); named {
+		return SubjectClosed(c.Fabric.Scope, v, subject)
+	}
+	return slices.ContainsFunc(Content(m.Payload, m.JSON).Value.Members(), func(field value.Member) bool { return SubjectClosed(c.Fabric.Scope, v, field.Value.Str()) })
 }
 
 // IsTooLarge reports whether a transaction failed because of the size of its messages.
