@@ -5,15 +5,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/scope"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // checkScope refuses a method that reaches beyond the scope of the call, and notes the first data subject that the call names.
 func (h *functionHost) checkScope(method string, args []value.Value) error {
 	f := h.call.Fabric
-	if f.Scope.Region == "" && !f.Schema().HasPlaced() {
-		return nil
+	if f.Scope.Region == "" && method != "publish" {
+		return nil // the transaction refuses placed collections, and notes their region for scripts
 	}
 	writes, key := true, ""
 	switch method {
@@ -34,6 +33,9 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 		return nil
 	}
 	name := args[0].Str()
+	if f.Scope.Region == "" && scope.Placement(f, name) == nil {
+		return nil
+	}
 	if err := h.call.open(name); err != nil {
 		return err
 	}
@@ -55,17 +57,15 @@ func (h *functionHost) noteSubject(key string) {
 // export adds a message for a global stream to the outbox of the region.
 func (h *functionHost) export(stream string, m StreamMessage) error {
 	s, c := h.service, h.call
-	parent, err := scope.Definitions(c.Fabric)
-	if err != nil {
-		return err
+	if h.trigger.IsNull() {
+		return Fail(WrongScope, "%s is global, and a transaction writes one scope", quote(stream))
 	}
-	name, here := region.SplitFabric(c.FabricName)
-	inParent := &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: name, Fabric: parent, inFunction: true}
+	inParent, here := s.Scopes.Parent(c), c.Fabric.Scope.Region
 	_, malformed := s.limits.Streams.encode([]StreamMessage{m})
 	if err := cmp.Or(StreamsOf(s).MayPublish(inParent, stream), checkTriggerForm(inParent, stream, &m), malformed); err != nil {
 		return err
 	}
-	if coll, ok := parent.Collection(stream); ok && coll.Local {
+	if coll, ok := inParent.Fabric.Collection(stream); ok && coll.Local {
 		return Fail(WrongScope, "%s is a local stream, which region %s cannot reach", quote(stream), here)
 	}
 	row := export.Row{Target: stream, Value: string(m.Payload), Subject: h.subject, Key: m.Key, EventTime: m.EventTime, Due: m.Due}

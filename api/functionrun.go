@@ -260,7 +260,11 @@ func (h *functionHost) keyValue(method string, args []value.Value) ([]byte, erro
 	collection, key := args[0].Str(), args[1].Str()
 	switch method {
 	case "get":
-		doc, err := h.service.KVGet(h.ctx, h.call, collection, key)
+		c := h.call
+		if global, _ := scope.Locate(c.Fabric, collection); global { // checkScope has reported the error
+			c = h.service.Scopes.Parent(c)
+		}
+		doc, err := h.service.KVGet(h.ctx, c, collection, key)
 		if err != nil {
 			return []byte("null"), ignoreCode(err, KeyNotFound)
 		}

@@ -63,7 +63,7 @@ func regionsTotals(t *testing.T, p *regionPlanet) {
 	computeHas(t, computeDo(f, "PUT", "/pipelines/sums", computeBody("text", program, "")), `"regional":true`)
 	computeDo(f, "PATCH", "/regions/us", `{"outside":"refuse"}`)
 	f.settle()
-	const reading = `{"eventTime":60000,"value":{"machine":"m","kind":"press","kwh":2}}`
+	const reading = `{"eventTime":59999,"value":{"machine":"m","kind":"press","kwh":2}}`
 	f.want(202, "lon", "POST", "/streams/readings/messages", "["+reading+","+reading+"]", region.Header, "eu")
 	f.want(202, "nyc", "POST", "/streams/readings/messages", "["+reading+"]", region.Header, "us")
 	const totals = "FOR t IN totals SORT t.region RETURN [t.region, t.kwh]"
@@ -101,7 +101,8 @@ func regionsDerivedRows(t *testing.T, p *regionPlanet) {
 	computeAwait(f, "lon", "FOR l IN latest SORT l._key RETURN l._key", `["eu:tea","us:tea"]`)
 	computeAwait(f, "lon", "/streams/priced-faults/messages?after=earliest", "refuses the row", region.Header, "eu")
 	computeAwait(f, "lon", "/document/counts/eu:@tea", `"n":1`)
-	computeAwait(f, "fra", "FOR c IN counts COLLECT AGGREGATE n = SUM(c.n) RETURN n", `[3]`)
+	computeAwait(f, "fra", "FOR c IN counts COLLECT AGGREGATE n = SUM(c.n) RETURN n", `[2]`, region.Header, "eu")
+	computeAwait(f, "fra", "/collection/counts/count", `"count":3`)
 	computeDo(f, "DELETE", "/collection/counts", "")
 	eventually(t, "the region drops its rows", func() bool {
 		_, exists := f.open("nyc", "us").Collection("counts")
@@ -171,7 +172,7 @@ func regionsRunnersAndSubjects(t *testing.T, p *regionPlanet) {
 	computeDo(f, "POST", "/streams/notes/messages", `[{"key":"eu","value":{"_key":"eu:ana:1"}},{"key":"eu:bea","value":{"_key":"eu:bea:1"}}]`, eu...)
 	computeAwait(f, "fra", "/pipelines/copy", "is moving", eu...)
 	computeAwait(f, "fra", "/streams/order-faults/messages?after=earliest", `"key":"eu:bea"`, eu...) // its request has failed
-	computeHas(t, computeDo(f, "GET", "/functions/order", "", eu...), `"faultMessages":1`)
+	computeHas(t, computeDo(f, "GET", "/functions?figures=true", "", eu...), `"faultMessages":1`)
 	setState(region.Closed)
 	computeAwait(f, "fra", "/streams/copy-faults/messages?after=earliest", "none of its data", eu...)
 	computeAwait(f, "fra", "/document/copies/eu:bea:1", `"_rev"`)

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -80,7 +82,13 @@ func (r *partitionRun) publishedUpto() int64 {
 	if r.owned == nil {
 		return r.Fabric.Streams().PublishedUpto(0).Millis()
 	}
-	upto := r.Fabric.Streams().PublishedUpto(r.owned.Origin).Millis()
+	origin := r.owned.Origin
+	self, members := r.Fabric.Membership()
+	isPeer := func(m member.Member) bool { return m.Origin != self && m.State != member.Closed }
+	if origin == 0 && r.Fabric.Scope.Region != "" && !slices.ContainsFunc(members.Members(), isPeer) {
+		origin = self // the watermark of an idle region with one member stands still
+	}
+	upto := r.Fabric.Streams().PublishedUpto(origin).Millis()
 	if r.timeLimit != 0 {
 		return min(upto, r.timeLimit)
 	}
