@@ -114,7 +114,7 @@ func regionsFunctions(t *testing.T, p *regionPlanet) {
 	f, eu := computeShop(t, p, "functions"), []string{region.Header, "eu"}
 	computeDo(f, "POST", "/streams/sales?global=true", "")
 	computeDo(f, "POST", "/kv/settings", "")
-	computeDo(f, "PUT", "/kv/settings/value", `[{"_key":"tax","value":7}]`)
+	computeDo(f, "PUT", "/kv/settings/value", `[{"_key":"tax","value":"reduced"}]`)
 	computeDo(f, "PUT", "/secrets/token", `{"value":"0123456789"}`)
 	const source = `export default (e, db, c) => {
 		if (c.trigger.type == "timer") return db.publish("sales", e.value)
@@ -126,7 +126,7 @@ func regionsFunctions(t *testing.T, p *regionPlanet) {
 	for _, c := range []struct{ region, path, args, want string }{
 		{"eu", `"insert"`, `"orders",{"_key":"eu:ana:1","item":"tea"}`, `"orders/eu:ana:1"`},
 		{"eu", `"insert"`, `"orders",{"_key":"eu:eve:1","item":"none"}`, `"orders/eu:eve:1"`},
-		{"eu", `"kv","get"`, `"settings","tax"`, `"result":7`},
+		{"eu", `"kv","get"`, `"settings","tax"`, `"reduced"`},
 		{"eu", `"secrets","get"`, `"token"`, `0123456789`},
 		{"eu", `"query"`, `"FOR o IN orders FOR p IN products FILTER p._key == o.item RETURN p.price",{}`, `[3]`},
 		{"eu", `"insert"`, `"products",{}`, `wrong-scope`},
