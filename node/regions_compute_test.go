@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -41,12 +40,7 @@ func computeAwait(f regionFabric, location, read, want string, header ...string)
 	if read[0] != '/' {
 		method, read, body = "POST", "/cursor", computeBody("query", read, "")
 	}
-	for ctx := within(f.t); ; time.Sleep(20 * time.Millisecond) {
-		if reply := f.send(location, method, read, body, header...); strings.Contains(reply.body, want) || ctx.Err() != nil {
-			computeHas(f.t, reply.body, want)
-			return
-		}
-	}
+	eventually(f.t, read+" "+body+" gives "+want, func() bool { return strings.Contains(f.send(location, method, read, body, header...).body, want) })
 }
 
 // regionsTotals runs the pipeline of the guide.
@@ -101,7 +95,7 @@ func regionsDerivedRows(t *testing.T, p *regionPlanet) {
 	computeAwait(f, "lon", "FOR l IN latest SORT l._key RETURN l._key", `["eu:tea","us:tea"]`)
 	computeAwait(f, "lon", "/streams/priced-faults/messages?after=earliest", "refuses the row", region.Header, "eu")
 	computeAwait(f, "lon", "/document/counts/eu:@tea", `"n":1`)
-	computeAwait(f, "fra", "FOR c IN counts COLLECT AGGREGATE n = SUM(c.n) RETURN n", `[2]`, region.Header, "eu")
+	computeAwait(f, "fra", "FOR c IN counts COLLECT AGGREGATE n = SUM(c.n) RETURN n", `[3]`)
 	computeAwait(f, "fra", "/collection/counts/count", `"count":3`)
 	computeDo(f, "DELETE", "/collection/counts", "")
 	eventually(t, "the region drops its rows", func() bool {

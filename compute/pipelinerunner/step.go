@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -42,6 +40,9 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	}
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
 		return idleInterval, err
+	}
+	if r.Fabric.Scope.Region != "" && r.processor.run.Wait() > 0 && r.Fabric.IdleAlone() {
+		r.processor.unstored = true // the watermark stands still until the next commit, and the window would stay open
 	}
 	turn, end := r.DB.Turn(ctx)
 	defer end(0)
@@ -82,13 +83,7 @@ func (r *partitionRun) publishedUpto() int64 {
 	if r.owned == nil {
 		return r.Fabric.Streams().PublishedUpto(0).Millis()
 	}
-	origin := r.owned.Origin
-	self, members := r.Fabric.Membership()
-	isPeer := func(m member.Member) bool { return m.Origin != self && m.State != member.Closed }
-	if origin == 0 && r.Fabric.Scope.Region != "" && !slices.ContainsFunc(members.Members(), isPeer) {
-		origin = self // the watermark of an idle region with one member stands still
-	}
-	upto := r.Fabric.Streams().PublishedUpto(origin).Millis()
+	upto := r.Fabric.Streams().PublishedUpto(r.owned.Origin).Millis()
 	if r.timeLimit != 0 {
 		return min(upto, r.timeLimit)
 	}
