@@ -2,12 +2,15 @@ package node_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env/disk/canary"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -23,9 +26,13 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 	const erased, kept = "purged-canary", "unpurged-person"
 	f := p.fabric(t, "purge", euAndUS("refuse")[0])
 	f.want(200, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
+	f.want(200, "fra", "POST", "/collection", `{"name":"pulse","placement":{"by":"who"},"timeseries":{"time":"at","series":["who"],"values":["v"]}}`)
+	f.want(202, "fra", "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
 	f.settle()
 	for _, who := range []string{erased, kept} {
 		f.want(201, "fra", "POST", "/document/people?waitForSync=true", fmt.Sprintf(`{"_key":%q,"region":"eu","mail":%[1]q}`, who), "Idempotency-Key", who)
+		f.want(201, "fra", "POST", "/document/pulse?waitForSync=true", `{"who":"eu:`+who+`","at":1,"v":60}`)
+		f.want(202, "fra", "POST", "/streams/chat/messages", `[{"key":"eu:`+who+`","value":1}]`)
 	}
 	f.settle()
 	backup, restored, lon := filepath.Join(t.TempDir(), "backup"), t.TempDir(), node.DataFolder(p.Node("lon"))
@@ -41,7 +48,76 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 		t.Errorf("the restore loses the other subject, or leaves %v", found)
 	}
 
+	_, err = client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:"+erased, true)
+	f.must(err)
+	if found := f.filesWith(filepath.Dir(lon), erased); len(found) > 0 {
+		t.Errorf("after the receipt, the planet has %v", found)
+	}
+	if reply := f.want(200, "lon", "GET", "/streams/chat/messages?after=earliest", "", region.Header, "eu"); len(reply.field("result").Items()) != 1 {
+		t.Errorf("the stream has %s", reply.body)
+	}
+
 	_, err = f.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: []string{"fra"}})
 	f.must(err)
 	eventually(t, "no file of a former member has the region's data", func() bool { return len(f.filesWith(lon, kept)) == 0 })
+}
+
+func TestEveryMachineIsPurgedBeforeTheReceipt(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, nil)
+	g.start(0, 1)
+	c := g.client(0)
+	_, err := client.Regions{Client: c}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
+	g.must(err)
+	_, err = c.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: region.KeyField}})
+	g.must(err)
+	eventually(t, "the region takes a write", func() bool {
+		_, err := c.Insert(within(t), "people", map[string]string{"_key": "eu:canary"}, client.WriteOptions{})
+		return err == nil
+	})
+	files := regionFabric{t: t}
+	eventually(t, "the raft log of the follower has it", func() bool {
+		return len(files.filesWith(filepath.Join(g.configs[1].Data, machine.LogFolder), "canary")) > 0
+	})
+	_, err = client.Subjects{Client: c}.AwaitErasure(within(t), "eu:canary", true)
+	g.must(err)
+	if found := files.filesWith(filepath.Dir(g.configs[0].Data), "eu:canary"); len(found) > 0 {
+		t.Errorf("after the receipt, the machines have %v", found)
+	}
+}
+
+// BenchmarkErasureReceipt erases one subject, without waiting for the history, in a region of one member and random documents of 1 KiB.
+func BenchmarkErasureReceipt(b *testing.B) {
+	for _, mib := range []int{64, 1024} {
+		b.Run(fmt.Sprintf("%dMiB", mib), func(b *testing.B) {
+			must := func(_ any, err error) {
+				if b.Helper(); err != nil {
+					b.Fatal(err)
+				}
+			}
+			dev, ctx := startDev(b, "fra", b.TempDir()), b.Context()
+			defer closeDev(b, dev)
+			c, err := client.New(client.Config{URL: dev.Node("fra").URL(), APIKey: key})
+			must(c, err)
+			must(client.Regions{Client: c}.Create(ctx, client.Region{Name: "eu", Locations: []string{"fra"}}))
+			must(c.CreateCollection(ctx, client.CollectionSpec{Name: "people", Placement: &client.Placement{By: region.KeyField}}))
+			name, random := func(i, j int) string { return fmt.Sprintf("eu:person-%04d-%04d", i, j) }, rand.NewChaCha8([32]byte{})
+			for i := range mib {
+				documents := make([]map[string]any, 1024)
+				for j := range documents {
+					text := make([]byte, 768)
+					must(random.Read(text))
+					documents[j] = map[string]any{"_key": name(i, j), "text": text}
+				}
+				must(c.InsertMany(ctx, "people", documents, client.WriteOptions{}))
+			}
+			for j := 0; b.Loop(); j++ {
+				must(client.Subjects{Client: c}.AwaitErasure(ctx, name(1, j), true))
+			}
+			found, err := canary.Search(node.DataFolder(dev.Node("fra")), name(1, 0), name(2, 0))
+			if must(found, err); len(found) == 0 || slices.ContainsFunc(found, func(m canary.Match) bool { return m.Canary == name(1, 0) }) {
+				b.Fatalf("the files have %v", found)
+			}
+		})
+	}
 }

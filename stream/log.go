@@ -107,14 +107,15 @@ func (l Log) Changed() <-chan struct{} {
 	return l.Fabric.Streams().Watch(coll)
 }
 
-// EachBatch decodes and visits the batches with numbers in [from, end). It rejoins the fragments of a batch that compaction has split.
+// EachBatch decodes and visits the batches with numbers in [from, end). It rejoins the fragments of a batch that compaction or an
+// erasure has split. It also visits a batch whose messages were all erased, so that readers can pass it.
 func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit func(uint64, []delivery.Message) bool) error {
 	var decodeErr error
 	var fragments []delivery.Message
-	more := true
+	more, divided := true, uint64(0) // the number of the batch whose fragments are collected
 	err := v.Batches(coll, from, func(b fabric.Batch) bool {
-		if len(fragments) > 0 && fragments[0].ID.Number != b.Number {
-			more, fragments = visit(fragments[0].ID.Number, fragments), nil
+		if divided != 0 && divided != b.Number {
+			more, fragments, divided = visit(divided, fragments), nil, 0
 		}
 		if !more || b.Number >= end {
 			return false
@@ -124,14 +125,14 @@ func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit 
 			return false
 		}
 		if b.Divided() {
-			fragments = append(fragments, messages...)
+			fragments, divided = append(fragments, messages...), b.Number
 			return true
 		}
 		more = visit(b.Number, messages)
 		return more
 	})
-	if err = errors.Join(decodeErr, err); err == nil && len(fragments) > 0 {
-		visit(fragments[0].ID.Number, fragments)
+	if err = errors.Join(decodeErr, err); err == nil && divided != 0 {
+		visit(divided, fragments)
 	}
 	return err
 }
