@@ -27,6 +27,8 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 	f := p.fabric(t, "purge", euAndUS("refuse")[0])
 	f.want(200, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
 	f.want(200, "fra", "POST", "/collection", `{"name":"pulse","placement":{"by":"who"},"timeseries":{"time":"at","series":["who"],"values":["v"]}}`)
+	f.want(200, "fra", "POST", "/collection", `{"name":"mails","materialized":"FOR p IN people COLLECT m = p.mail WITH COUNT INTO n RETURN {m, n}"}`)
+	f.want(200, "fra", "POST", "/collection", `{"name":"beats","materialized":"FOR p IN pulse COLLECT w = p.who WITH COUNT INTO n RETURN {w, n}"}`)
 	f.want(202, "fra", "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
 	f.settle()
 	for _, who := range []string{erased, kept} {
@@ -35,6 +37,13 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 		f.want(202, "fra", "POST", "/streams/chat/messages", `[{"key":"eu:`+who+`","value":1}]`)
 	}
 	f.settle()
+	eventually(t, "the materialized queries have both subjects", func() bool {
+		v := f.open("lon", "eu").View()
+		defer func() { f.must(v.Close()) }()
+		mails, _ := v.Count("mails")
+		beats, _ := v.Count("beats")
+		return mails == 2 && beats == 2
+	})
 	backup, restored, lon := filepath.Join(t.TempDir(), "backup"), t.TempDir(), node.DataFolder(p.Node("lon"))
 	f.must(p.Node("lon").Backup(within(t), backup))
 	if len(f.filesWith(backup, erased)) == 0 || len(f.filesWith(lon, erased)) == 0 {
