@@ -41,6 +41,9 @@ func (a Applications) Limits() (TenantLimits, query.Limits) {
 	return a.Service.tenants.LimitsOf(a.Call.Tenant), a.Service.queries.Limits()
 }
 
+// Fabrics lists all fabrics of the tenant, which count towards its limit.
+func (a Applications) Fabrics() []FabricInfo { return a.Service.planet.ListFabrics(a.Call.Tenant) }
+
 // CheckDropRole returns the error of DropRole for a role that a user or API key has.
 func (a Applications) CheckDropRole(name string) error {
 	return orNil(a.Service.access.CheckUnheld(a.Call.Tenant, a.Call.FabricName, name))

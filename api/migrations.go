@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -133,9 +134,10 @@ func (m Migrations) Synchronize(ctx context.Context) error {
 // migrationTx implements migration.Tx, and is the host of a migration's code.
 type migrationTx struct {
 	*functionHost
-	code    *program.Program
-	written int64
-	logs    []quickjs.Line
+	code       *program.Program
+	written    int64
+	logs       []quickjs.Line
+	wrongScope error // the code has asked for a placed collection
 }
 
 func (t *migrationTx) Storage() *fabric.Tx { return t.call.joined.state.Tx() }
@@ -167,11 +169,23 @@ func (t *migrationTx) Insert(collection, key string, document value.Value) error
 func (t *migrationTx) Call(cursor string) (string, error) {
 	r, err := t.code.Run(t.ctx, t.service.functions.runner, []byte(cursor), t)
 	t.logs = r.Logs
-	return string(r.Value), cmp.Or(t.conflict, err) // the code may have caught the conflict
+	return string(r.Value), cmp.Or(t.conflict, t.wrongScope, err) // the code may have caught them
 }
 
-// Ask counts writes, and refuses the methods that need a deployed function.
+// Ask remembers the use of a placed collection, so that a migration cannot skip its rows and count as done.
 func (t *migrationTx) Ask(method string, arguments []byte) []byte {
+	answer := t.answer(method, arguments)
+	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed {
+		var failure quickjs.Failure
+		if json.Unmarshal(text, &failure) == nil && Code(failure.Code) == WrongScope {
+			t.wrongScope = Fail(WrongScope, "")
+		}
+	}
+	return answer
+}
+
+// answer counts writes, and refuses the methods that need a deployed function.
+func (t *migrationTx) answer(method string, arguments []byte) []byte {
 	var err error
 	switch method {
 	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel":

@@ -26,13 +26,10 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 	if err := c.Fabric.Require(ctx, feature.Regions); err != nil {
 		return AsError(err)
 	}
-	if s.Regions == nil { // a rehearsal, whose definition was checked against its regions
-		return nil
-	}
 	if err := (Regions{s, c}).EnsureShards(ctx, p.Shards); err != nil {
 		return err
 	}
-	regions := s.Regions.List(c.Tenant, c.FabricName)
+	regions := Regions{s, c}.List()
 	for _, name := range p.Here {
 		if !slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Name == name }) {
 			return Fail(RegionNotFound, "%s; create it before the collection", quote(name))

@@ -34,6 +34,7 @@ func TestRegions(t *testing.T) {
 	run("compute rows", regionsDerivedRows)
 	run("compute functions", regionsFunctions)
 	run("compute subjects", regionsRunnersAndSubjects)
+	run("apply", regionsApply)
 	run("calls", regionsCalls)
 	run("definitions", regionsDefinitions)
 	run("unplaced", regionsUnplaced)

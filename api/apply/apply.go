@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -32,7 +33,7 @@ type Application struct {
 
 // readOperations show what the replies of this package show. A role that denies one must not be bypassed.
 var readOperations = []string{"listCollections", "getCollectionProperties", "listIndexes", "listGraphs", "listStreams", "listSubscriptions", "listRoles", "showRole",
-	"listWorkers", "getWorker", "listDeployments", "getDeployment", "listPipelines", "getPipeline", "listSecrets", "listIssuers", "getSubjectLimits", "getSite"}
+	"listWorkers", "getWorker", "listDeployments", "getDeployment", "listPipelines", "getPipeline", "listSecrets", "listIssuers", "getSubjectLimits", "getSite", "listRegions"}
 
 // Of returns the application for a request that is authorised to administer its fabric.
 func Of(s *api.Service, r *api.Request) (*Application, error) {
@@ -100,6 +101,11 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	if r.Token != "" && p.stored.Version == p.version { // the first request has checked it
 		return p, nil
 	}
+	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the copy has no older location
+		if err := f.Require(ctx, feature.Regions); err != nil {
+			return nil, api.AsError(err)
+		}
+	}
 	return p, p.rehearse(ctx)
 }
 
@@ -124,6 +130,10 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	p := livePlan(a.live, have, want, &stored)
 	p.secrets, p.version = r.Secrets, digest(encode(want.Definition))[:12]
 	p.partialView = (r.Token == "" || stored.Version != p.version) && a.live.hasLinkDown(ctx) // a continued apply must not distrust what it has created
+	p.newlyPlaced = setOf(without(names(want.placements()), names(have.placements())))
+	if r.Token != "" && stored.Version == p.version {
+		p.newlyPlaced = setOf(stored.NewlyPlaced)
+	}
 	if err := p.planData(ctx); err != nil {
 		return nil, err
 	}
@@ -172,6 +182,9 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 	if err == nil {
 		err = p.refusal(r)
 	}
+	if err == nil && introducesRegions(p.have, p.want) { // before the record gets a format that an older location cannot read
+		err = t.call.Fabric.Require(ctx, feature.Regions)
+	}
 	if err == nil && r.Token == "" && (p.migrates || len(p.seeds) > 0) && p.steps[0].phase < phaseData {
 		err = t.migrations().Synchronize(ctx) // or a cut would stop the apply after it has loosened schemas and promises
 	}
@@ -194,6 +207,7 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 		out.Token = lock.Keep()
 		return out, nil
 	}
+	p.newlyPlaced = nil
 	if err := p.store(ctx, lock, p.want.objects()); err != nil {
 		return out, err
 	}
@@ -221,7 +235,7 @@ func (p *plan) execute(ctx context.Context, run *execution) (Result, error) {
 		if err == nil {
 			err = p.target.perform(ctx, s)
 		}
-		if err == nil && s.Kind == kindRole {
+		if err == nil && (s.Kind == kindRole || s.Kind == kindRegion || p.newlyPlaced[s.Name]) { // a placement may create shards
 			err = p.target.storeRolesPosition(ctx, run.lock)
 		}
 		if out.Progress = run.progress; errors.Is(err, errUnfinished) {

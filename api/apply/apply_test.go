@@ -67,6 +67,25 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{`"collections":{"a":{}},` + twins, `"collections":{"b":{},"a":{"invariants":{"reference":{"n":"b"}}}}`, `refers to the new collection`},
 		{`"streams":{"o":{}},` + copying, copying, `pipelines.p: it needs`},
 
+		{``, `"regions":{"EU":{"locations":["fra"]}}`, `regions.EU: region name`},
+		{``, `"regions":{"eu":{"locations":[]}}`, `regions.eu.locations: locations is empty`},
+		{``, `"regions":{"eu":{"locations":["moon"]}}`, `the fabric is at fra, and not at "moon"`},
+		{``, placedA, `has no regions`},
+		{``, `"collections":{"a":{"placement":{}}}`, `collections.a.placement: a placement is one of`},
+		{``, regionEU + `,"streams":{"s":{"placement":{"here":["us"]}}}`, `streams.s: region not found`},
+		{``, placedInEU + "," + twins, `seed data is global`},
+		{``, placedInEU + migrationOf(`FOR d IN a RETURN d`), `migrations.0: "a" is stored in regions`},
+		{``, placedInEU + migrationOf(`INSERT {} INTO a`), `only global data`},
+		{``, placedInEU + `,"streams":{"a:events":{"subscriptions":{"x":{}}}}`, `its own subscriptions`},
+		{placedInEU, regionEU + `,"collections":{"a":{}}`, `a.placement: placement cannot be altered`},
+		{`"streams":{"s":{}}`, regionEU + `,"streams":{"s":{"placement":{"by":"_key"}}}`, `s.placement: placement cannot be altered`},
+		{`"regions":{"eu":{"locations":["fra"],"outside":"forward"}},"streams":{"s":{"placement":{"by":"_key"}}},` + copying,
+			regionEU + `,"streams":{"s":{"placement":{"by":"_key"}}},` + copying, `pipelines.p: `},
+		{placedInEU, placedA, `needs this region`},
+
+		{regionEU, ``, `remove region eu: all documents`},
+		{placedInEU, placedInEU + `,"streams":{"a:events":{"retention":"2h"}}`, `older than 2h`},
+		{placedInEU + `,"functions":{"f":{"code":"x","stream":"a:events"}}`, placedInEU, `wait in the regions`},
 		{`"collections":{"a":{}}`, ``, `remove collection a: all its documents`},
 		{`"collections":{"a":{"strong":true}}`, `"collections":{"a":{}}`, `it withdraws strong`},
 		{`"collections":{"a":{"events":true}}`, `"collections":{"a":{}}`, `a:events are lost`},
@@ -216,7 +235,7 @@ func TestStoredRecord(t *testing.T) {
 	if r, err := decodeRecord([]byte(sample)); err != nil || string(encode(r)) != sample || !maps.Equal(r.Contents.objects(), setOf(r.Managed)) {
 		t.Errorf("%s: %v", encode(r), err)
 	}
-	if _, err := decodeRecord([]byte(`{"format":2}`)); err == nil {
+	if _, err := decodeRecord([]byte(`{"format":3}`)); err == nil {
 		t.Error("a later format is accepted")
 	}
 }
@@ -226,9 +245,12 @@ func TestReferencePage(t *testing.T) {
 	w := newWorld(t)
 	page, err := os.ReadFile("../../docs/reference/definition.md")
 	w.must(err)
-	r := w.declare(string(regexp.MustCompile("(?s)```json(.*?)```").FindSubmatch(page)[1]))
-	w.must(errorOf(w.apply(r)))
-	w.wantUnchanged(r)
+	for _, example := range regexp.MustCompile("(?s)```json(.*?)```").FindAllSubmatch(page, -1) {
+		w := newWorldOfThree(t)
+		r := w.declare(string(example[1]))
+		w.must(errorOf(w.apply(r)))
+		w.wantUnchanged(r)
+	}
 	for _, match := range regexp.MustCompile(`"(\w+)": \{`).FindAllStringSubmatch(string(definition.Schema()), -1) {
 		if name := match[1]; !slices.Contains([]string{"properties", "additionalProperties", "items"}, name) && !bytes.Contains(page, []byte("`"+name+"`")) {
 			t.Errorf("the page lacks the member %s", name)

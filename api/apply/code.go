@@ -38,6 +38,9 @@ func deployRequest(name string, f definition.Function) api.DeployRequest {
 func (p *plan) planFunctions(ctx context.Context) {
 	droppedBacklog := func(name string) string {
 		if have := p.have.Functions[name]; have.Stream != "" && have.Stream != p.want.Functions[name].Stream {
+			if p.have.isPlaced(have.Stream) { // only its regions know the backlog
+				return "messages that wait in the regions of " + have.Stream + " are never handled"
+			}
 			if b := p.target.functions().Backlog(ctx, p.target.call, name); b.Messages > 0 {
 				return fmt.Sprintf("%d messages of %s are never handled", b.Messages, b.Stream)
 			}

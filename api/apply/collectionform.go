@@ -21,7 +21,7 @@ const extraConsistency = "consistency"
 
 // collectionOf returns the normal form of a stored collection.
 func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
-	out := definition.Collection{Local: coll.Local, CRDT: membersOf(coll.Declared.Value()), Events: coll.Events, Consistency: coll.Extra[extraConsistency],
+	out := definition.Collection{Local: coll.Local, Placement: placementOf(coll.Placement), CRDT: membersOf(coll.Declared.Value()), Events: coll.Events, Consistency: coll.Extra[extraConsistency],
 		WaitForSync: coll.WaitForSync, AllowAsync: coll.AllowAsync, Stream: coll.HasStream, Expiration: coll.Expires,
 		KeyOptions: definition.KeyOptions{Type: omit(coll.Keys.Type, schema.TraditionalKeys), AllowUserKeys: optOut(!coll.GeneratesKeys)}}
 	if coll.Keys.Type == schema.NumberedKeys {
@@ -79,7 +79,7 @@ func normalCollection(_ string, c definition.Collection) (definition.Collection,
 		c.Consistency = omit(c.Consistency, "strong")
 	}
 	c.CRDT, err = normalCRDT(c.CRDT)
-	return c, cmp.Or(err, normalizeIndexes(c.Indexes))
+	return c, cmp.Or(err, normalizeIndexes(c.Indexes), checkPlacement(c.Placement))
 }
 
 func normalCRDT(declared map[string]value.Value) (map[string]value.Value, error) {
@@ -165,7 +165,7 @@ func promisesRequest(c definition.Collection) api.PromisesRequest {
 }
 
 func collectionRequest(name string, c definition.Collection) api.CollectionRequest {
-	r := api.CollectionRequest{Name: name, Local: c.Local, WaitForSync: c.WaitForSync, AllowAsync: c.AllowAsync, Stream: c.Stream, Expires: c.Expiration,
+	r := api.CollectionRequest{Name: name, Local: c.Local, Placement: placementRequest(c.Placement), WaitForSync: c.WaitForSync, AllowAsync: c.AllowAsync, Stream: c.Stream, Expires: c.Expiration,
 		CRDT: objectOf(c.CRDT), TimeSeries: c.TimeSeries, Schema: longSchema(c.Schema), Consistency: c.Consistency, Promises: promisesRequest(c), Events: c.Events}
 	if c.KeyOptions != (definition.KeyOptions{}) {
 		r.KeyOptions = valueOf(c.KeyOptions)

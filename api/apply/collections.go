@@ -78,7 +78,7 @@ func (p *plan) createCollection(name string, created map[string]bool) {
 		return !created[r.Collection]
 	})
 	setPromises(&first, promises)
-	s := p.add(definition.Create, object(kindCollection, name), []string{"collections", name}, nil)
+	s := p.add(definition.Create, object(kindCollection, name), []string{"collections", name}, placementDetails(want.Placement))
 	s.does(phaseCollections, variant(want, "createCollection", "createKeyValueCollection"), func(ctx context.Context, t *target) error {
 		return errorOf(t.service.CreateCollection(ctx, t.call, collectionRequest(name, first)))
 	})
@@ -93,7 +93,7 @@ func (p *plan) alterCollection(name string, have, want definition.Collection) {
 	if same(have, want) {
 		return
 	}
-	checkUnaltered(p, []string{"collections", name}, have, want, "type", "isLocal", "expiration", "keyOptions", "timeseries")
+	checkUnaltered(p, []string{"collections", name}, have, want, "type", "isLocal", "placement", "expiration", "keyOptions", "timeseries")
 	checkUnaltered(p, []string{"collections", name, "crdt"}, have.CRDT, want.CRDT, names(have.CRDT)...)
 	tight := want
 	tight.Events = have.Events || want.Events

@@ -19,6 +19,7 @@ import (
 
 // The kinds of objects. They are stored, and appear in replies.
 const (
+	kindRegion       = "region"
 	kindCollection   = "collection"
 	kindIndex        = "index"
 	kindGraph        = "graph"
@@ -61,7 +62,7 @@ func compareObjects(a, b definition.Object) int {
 // objects names everything in the contents.
 func (c *contents) objects() map[definition.Object]bool {
 	out := map[definition.Object]bool{}
-	for kind, list := range map[string][]string{kindCollection: names(c.Collections), kindGraph: names(c.Graphs), kindStream: names(c.Streams),
+	for kind, list := range map[string][]string{kindRegion: names(c.Regions), kindCollection: names(c.Collections), kindGraph: names(c.Graphs), kindStream: names(c.Streams),
 		kindRole: names(c.Roles), kindQuery: names(c.Queries), kindMaterialized: names(c.Materialized), kindFunction: names(c.Functions),
 		kindPipeline: names(c.Pipelines), kindIssuer: names(c.Issuers), kindSecret: c.Secrets, kindLimits: names(c.limits()), kindFiles: names(c.files())} {
 		for _, name := range list {

@@ -30,6 +30,7 @@ func (p *plan) planData(ctx context.Context) error {
 	p.migrates = len(pending) > 0
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
+		s.warnAboutPlacedNames(m, p.have, p.want)
 		s.does(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) })
 	}
 	return p.planSeed()
@@ -49,6 +50,9 @@ func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) er
 	if t.rehearsal {
 		if m.Language != "c8ql" {
 			return nil
+		}
+		if err := refusePlacedQuery(ctx, t, m.Code); err != nil {
+			return err
 		}
 		err := checkQueryNames(ctx, t, definition.Query{Query: m.Code})
 		if err != nil && api.AsError(err).Code == api.CollectionNotFound {
@@ -81,6 +85,8 @@ func (p *plan) planSeed() error {
 	for _, name := range names(seed) {
 		if c, ok := collections[name]; !ok || c.Local || c.Type == definition.TimeSeries {
 			p.problems.addf([]string{"seed", name}, "seed data needs a declared collection %q that is neither local nor a time series", name)
+		} else if c.Placement != nil {
+			p.problems.addf([]string{"seed", name}, "%q is stored in regions, and seed data is global: load its documents with `selvedge import` after the apply", name)
 		} else if counts[name] > 0 {
 			details = append(details, fmt.Sprintf("%s: %d", name, counts[name]))
 		}

@@ -19,7 +19,9 @@ func (p *plan) planRoles() {
 			return errorOf(t.service.SetRole(ctx, t.call, name, valueOf(role)))
 		})
 	}
-	isNew := func(name string) bool { return p.want.kindOf(name) != "" && !p.target.holdsData(name) }
+	isNew := func(name string) bool {
+		return p.want.kindOf(name) != "" && (p.newlyPlaced[name] || !p.target.holdsData(name))
+	}
 	removed := map[string]value.Value{}
 	for _, name := range slices.Concat(names(p.have.Collections), names(p.have.Streams), names(p.have.Materialized), names(p.leftElsewhere)) {
 		if p.leftElsewhere[name] || p.want.kindOf(name) == "" && p.managed[object(p.have.kindOf(name), name)] {

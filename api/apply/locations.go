@@ -83,10 +83,13 @@ func livePlan(t *target, have, want *contents, stored *record) *plan {
 
 // mayLoseData reports whether a collection or stream may have contents at any location.
 func (p *plan) mayLoseData(kind, name string) bool {
+	if p.newlyPlaced[ownerOf(name)] { // holdsData takes every placed collection for filled
+		return false
+	}
 	return p.target.holdsData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 
-// rolesPositionName stores the vector of the system fabric after the last change of a role. Roles are replicated apart from
+// rolesPositionName stores the vector of the system fabric after the last change of a role or region. They are replicated apart from
 // the lock, so its next holder could otherwise compare a definition with outdated ones.
 const rolesPositionName = "roles"
 
@@ -115,7 +118,7 @@ func (t *target) awaitRoles(ctx context.Context) error {
 	defer cancel()
 	if err := system.Await(ctx, position); err != nil {
 		e := api.Fail(api.HomeUnreachable, "")
-		e.Message = "the roles of the last apply have not reached this location: " + api.AsError(err).Message
+		e.Message = "the regions and roles of the last apply have not reached this location: " + api.AsError(err).Message
 		return e.WithHelp("Apply again when the location of the last apply is reachable.")
 	}
 	return nil

@@ -55,6 +55,7 @@ func at(err error, path ...string) error {
 // normalize brings a definition into the form in which the fabric would return it. It changes the maps of its argument.
 func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.Problem) {
 	var found problems
+	normalizeAll(&found, "regions", d.Regions, normalRegion)
 	normalizeAll(&found, "collections", d.Collections, normalCollection)
 	normalizeAll(&found, "streams", d.Streams, normalStream)
 	normalizeAll(&found, "roles", d.Roles, func(_ string, r definition.Role) (definition.Role, error) { return normalRole(c, d, r) })

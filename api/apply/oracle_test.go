@@ -31,6 +31,7 @@ func (o *oracle) holds(facts ...any)    { o.held = append(o.held, fmt.Sprintln(f
 func (w *world) wantHeld(d *definition.Definition) {
 	w.t.Helper()
 	o := &oracle{world: w, d: d}
+	o.placements()
 	o.collections()
 	o.streams()
 	o.queries()
@@ -39,6 +40,23 @@ func (w *world) wantHeld(d *definition.Definition) {
 	slices.Sort(o.declared)
 	if slices.Sort(o.held); !slices.Equal(o.declared, o.held) {
 		w.t.Errorf("declared:\n%s\nheld:\n%s", o.declared, o.held)
+	}
+}
+
+func (o *oracle) placements() {
+	for name, r := range o.d.Regions {
+		o.declares("region", name, sortedSet(r.Locations), cmp.Or(r.Outside, "refuse"), sortedSet(r.Public))
+	}
+	regions := api.Regions{Service: o.service, Call: o.rootCall()}
+	for _, r := range regions.List() {
+		if !isGeneratedShard(r.Name, definition.Region{}) {
+			o.holds("region", r.Name, r.Locations, r.Outside, sortedSet(r.Public))
+		}
+	}
+	held := regions.Placements()
+	for _, name := range slices.Concat(names(o.d.Collections), names(o.d.Streams)) {
+		o.declares("placement", name, string(encode(cmp.Or(o.d.Collections[name].Placement, o.d.Streams[name].Placement))))
+		o.holds("placement", name, string(encode(held[name])))
 	}
 }
 
@@ -96,7 +114,7 @@ func (o *oracle) collections() {
 
 func (o *oracle) streams() {
 	retentions := map[string]time.Duration{"48h": 48 * time.Hour, "90m": 90 * time.Minute}
-	for _, name := range []string{"clicks", "mails", "people:events"} {
+	for _, name := range []string{"clicks", "mails", "pulses", "people:events"} {
 		s, declared := o.d.Streams[name]
 		if declared || name == "people:events" && o.d.Collections["people"].Events {
 			o.declares("stream", name, cmp.Or(retentions[s.Retention], 72*time.Hour), s.Compact)
@@ -109,6 +127,9 @@ func (o *oracle) streams() {
 			continue
 		}
 		o.holds("stream", name, cmp.Or(c.Stream.Retention, 72*time.Hour), c.Stream.Compact != 0)
+		if c.Placement != nil {
+			continue
+		}
 		list, err := api.StreamsOf(o.service).Subscriptions(o.t.Context(), o.rootCall(), name)
 		o.must(err)
 		for _, x := range list {

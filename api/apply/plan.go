@@ -14,7 +14,8 @@ import (
 type phase int
 
 const (
-	phaseMakeWay phase = iota // removes what could conflict with new objects or with migrations
+	phaseRegions phase = iota
+	phaseMakeWay       // removes what could conflict with new objects or with migrations
 	phaseLoosen
 	phaseCollections
 	phaseStreams
@@ -34,6 +35,7 @@ const (
 	phaseRemoveDerived // what code uses, and what rests on collections
 	phaseRemoveIndexes
 	phaseRemoveData
+	phaseRemoveRegions
 	phaseFinalRoles // drops the entries that kept removed collections closed
 )
 
@@ -65,6 +67,7 @@ type plan struct {
 	stored        *record                    // nil for the copy of a rehearsal
 	local         map[definition.Object]bool // the present and the declared objects that are not replicated
 	leftElsewhere map[string]bool            // local collections and streams that are no longer declared, and that other locations still have
+	newlyPlaced   map[string]bool            // the placed collections and streams that this apply creates, in any of its requests
 	partialView   bool                       // what is empty here may have contents at an unreachable location
 
 	steps     []*step
@@ -84,6 +87,7 @@ func newPlan(t *target, have, want *contents, managed []definition.Object) *plan
 
 // planObjects plans everything but migrations and seed data.
 func (p *plan) planObjects(ctx context.Context) {
+	regionPlanner{plan: p}.addSteps(ctx)
 	p.planCollections()
 	p.planStreams()
 	p.planGraphs()

@@ -36,9 +36,10 @@ func TestRandomProjects(t *testing.T) {
 			project := func() *definition.Definition {
 				d := definitiontest.Random(rng)
 				definitiontest.AddIssuers(rng, d, provider.URL)
+				definitiontest.AddRegions(rng, d, "fra", "lon", "nyc")
 				return d
 			}
-			w, first, second := newWorld(t), project(), project()
+			w, first, second := newWorldOfThree(t), project(), project()
 			w.must(errorOf(w.apply(requestOf(first))))
 			w.wantHeld(first)
 			b := requestOf(second)
@@ -54,7 +55,7 @@ func TestRandomProjects(t *testing.T) {
 			if s := w.status(); s.State != "applied" || len(s.Drift) > 0 {
 				t.Errorf("status: %s", encode(s))
 			}
-			fresh := newWorld(t)
+			fresh := newWorldOfThree(t)
 			fresh.must(errorOf(fresh.apply(b)))
 			if got, want := comparablePull(w), comparablePull(fresh); !same(got, want) {
 				t.Errorf("after A and B: %s\nafter B alone: %s", encode(got), encode(want))
@@ -62,7 +63,7 @@ func TestRandomProjects(t *testing.T) {
 			pulled := requestOf(w.pull())
 			w.wantUnchanged(pulled)
 			w.wantHeld(second)
-			if d := newWorld(t).diff(pulled); len(d.Problems) > 0 {
+			if d := newWorldOfThree(t).diff(pulled); len(d.Problems) > 0 {
 				t.Errorf("the pull does not fit an empty fabric: %v", d.Problems)
 			}
 		})
@@ -103,9 +104,10 @@ func (w *world) applyOrRefuse(r Request) bool {
 	return err == nil
 }
 
-// comparablePull leaves out what depends on the history: the outputs of removed pipelines and functions, and the names of indexes.
+// comparablePull leaves out what depends on the history: the outputs of removed pipelines and functions, unused shards, and the names of indexes.
 func comparablePull(w *world) *definition.Definition {
 	d := w.pull()
+	maps.DeleteFunc(d.Regions, isGeneratedShard)
 	maps.DeleteFunc(d.Streams, func(name string, _ definition.Stream) bool {
 		return name == "copies" || name == "others" || strings.HasSuffix(name, "-schedule")
 	})

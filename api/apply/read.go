@@ -90,7 +90,7 @@ func (t *target) collections() []fabric.Collection {
 // read returns what the fabric holds.
 func (t *target) read(ctx context.Context) (*contents, error) {
 	c := &contents{implied: map[string]bool{stream.TopicsStream: true}, outputs: map[string]bool{}}
-	for _, part := range []func(context.Context, *contents) error{t.readCollections, t.readQueries, t.readFunctions, t.readPipelines, t.readRoles, t.readEndUsers} {
+	for _, part := range []func(context.Context, *contents) error{t.readRegions, t.readCollections, t.readQueries, t.readFunctions, t.readPipelines, t.readRoles, t.readEndUsers} {
 		if err := part(ctx, c); err != nil {
 			return nil, api.AsError(err)
 		}
@@ -126,6 +126,12 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (definition.Stream, error) {
 	out := definition.Stream{Local: coll.Local && !isEvents(coll.Name), Retention: retentionText(coll.Stream.Retention), Compact: coll.Stream.Compact != 0,
 		Subscriptions: map[string]definition.Subscription{}}
+	if !isEvents(coll.Name) {
+		out.Placement = placementOf(coll.Placement)
+	}
+	if coll.Placement != nil { // its subscriptions are in the regions
+		return out, nil
+	}
 	list, err := t.streams().Subscriptions(ctx, t.call, coll.Name)
 	for _, s := range list {
 		if !s.Worker && s.Filter == "" && !api.IsSessionSubscription(s.Name) {

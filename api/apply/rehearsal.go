@@ -45,7 +45,12 @@ func (p *plan) rehearse(ctx context.Context) error {
 	defer copied.close()
 	t := &target{service: copied.service, call: copied.rootCall(), rehearsal: true, do: func(_, _ string, verb func() error) error { return verb() }}
 	r := &rehearsal{plan: p, copy: t, inexact: map[definition.Object]bool{}}
+	if p.have.usesRegions() || p.want.usesRegions() {
+		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.place.Name}), live.applications().Fabrics()
+	}
+	copied.regions.admitAll(p.have)
 	r.copyObjects(ctx)
+	copied.regions.reset(live.regions().List())
 
 	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin()
 	t.do = func(id, _ string, verb func() error) error {
@@ -68,7 +73,7 @@ func (r *rehearsal) copyObjects(ctx context.Context) {
 	p, t := r.plan, r.copy
 	createPlain := func(name string) {
 		if coll, ok := p.target.call.Fabric.Collection(name); ok { // without it, the steps that need it report a problem
-			_, _ = t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Type: uint8(coll.Type), Local: coll.Local, System: coll.System, Events: coll.Events})
+			_, _ = t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Type: uint8(coll.Type), Local: coll.Local, System: coll.System, Events: coll.Events, Placement: coll.Placement})
 		}
 	}
 	for _, coll := range p.target.collections() {
@@ -76,7 +81,7 @@ func (r *rehearsal) copyObjects(ctx context.Context) {
 			createPlain(coll.Name)
 		}
 	}
-	build := newPlan(t, &contents{}, p.have, nil)
+	build := newPlan(t, &contents{Definition: definition.Definition{Regions: p.have.Regions}}, p.have, nil)
 	build.secrets = map[string]string{}
 	for _, name := range p.have.Secrets {
 		build.secrets[name] = strings.Repeat("*", function.MinSecretBytes)
@@ -133,6 +138,7 @@ func (r *rehearsal) checkOutcome(ctx context.Context) error {
 			p.problems.addf(s.path, "the fabric would not keep this as it is declared: %s", cmp.Or(strings.Join(s.Details, "; "), s.String()))
 		}
 	}
+	r.checkPipelines(ctx, after.Pipelines)
 	after.Issuers = remaining(p, kindIssuer, p.have.Issuers, p.want.Issuers)
 	after.Functions = remaining(p, kindFunction, p.have.Functions, p.want.Functions) // includes the inexact ones
 	dangling := danglingReferences(ctx, t, after)

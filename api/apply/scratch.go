@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
@@ -12,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/scratch"
 	"github.com/selvedge-db/selvedge/query/predicate"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
@@ -22,6 +24,9 @@ type scratchLocation struct {
 
 	tenant, name string
 	place        api.Location
+	others       []string         // the other locations that regions may name; they never finish joining
+	fabrics      []api.FabricInfo // of the tenant
+	regions      scratchRegions
 	fabric       *fabric.Fabric
 	access       *access.Access
 	views        *matview.Views
@@ -41,7 +46,8 @@ func openScratch(ctx context.Context, tenant, name string, place api.Location, c
 	}
 	l.views = matview.New(matview.Config{Fabric: f, Area: tenant + "/" + name, Hidden: reserved.Hidden, Clock: cfg.Env.Clock, Queries: cfg.Queries})
 	l.delivery = partition.Start(partition.Config{Clock: cfg.Env.Clock, Rand: cfg.Env.Rand})
-	cfg.Planet, cfg.Access = l, l.access
+	l.regions.location = l
+	cfg.Planet, cfg.Access, cfg.Regions = l, l.access, &l.regions
 	cfg.Views = func(_, _ string) (*matview.Views, error) { return l.views, nil }
 	cfg.Delivery = func(_, _ string) (*partition.Coordinator, error) { return l.delivery, nil }
 	l.service = api.New(cfg)
@@ -79,9 +85,24 @@ func (l *scratchLocation) Await(context.Context, string, string, replication.Wan
 func (l *scratchLocation) Local() api.Location { return l.place }
 
 // AllLocations implements api.Planet.
-func (l *scratchLocation) AllLocations() []api.Location { return []api.Location{l.place} }
+func (l *scratchLocation) AllLocations() []api.Location {
+	all := []api.Location{l.place}
+	for _, name := range l.others {
+		all = append(all, api.Location{Name: name})
+	}
+	return all
+}
+
+// ListFabrics implements api.Planet, so that new regions count towards the limit of the tenant.
+func (l *scratchLocation) ListFabrics(string) []api.FabricInfo {
+	own := api.FabricInfo{Tenant: l.tenant, Name: l.name}
+	for _, r := range l.regions.List(l.tenant, l.name) {
+		own.Regions = append(own.Regions, region.FabricName(l.name, r.Name))
+	}
+	return append(slices.DeleteFunc(slices.Clone(l.fabrics), func(f api.FabricInfo) bool { return f.Name == l.name }), own)
+}
 
 // MeshState implements api.Planet.
 func (l *scratchLocation) MeshState(_, _ string) (api.MeshState, error) {
-	return api.MeshState{Location: l.place.Name, Anchor: l.place.Name, Locations: l.AllLocations()}, nil
+	return api.MeshState{Location: l.place.Name, Anchor: l.place.Name, Locations: []api.Location{l.place}, Joining: l.others}, nil
 }

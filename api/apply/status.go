@@ -66,6 +66,7 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 		return nil, err
 	}
 	needed := setOf(stored.Managed)
+	have.omitImpliedShards(a.live.locations(ctx), needed)
 	for _, f := range have.Functions {
 		if !isEvents(f.Stream) {
 			needed[object(kindStream, f.Stream)] = true
@@ -90,6 +91,8 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 const (
 	recordName   = "definition"
 	recordFormat = 1
+	// regionsFormat is for records with regions or placements, which an older version would drop from them.
+	regionsFormat = 2
 )
 
 // record is what a fabric remembers of the last apply that began.
@@ -101,6 +104,8 @@ type record struct {
 	Managed []definition.Object `json:"managed"`
 	// Local lists, by location, the managed objects that only an apply at that location can remove.
 	Local map[string][]definition.Object `json:"local,omitempty"`
+	// NewlyPlaced lists the placed collections and streams that an unfinished apply creates.
+	NewlyPlaced []string `json:"newlyPlaced,omitempty"`
 }
 
 func loadRecord(f *fabric.Fabric) (record, error) {
@@ -112,7 +117,7 @@ func loadRecord(f *fabric.Fabric) (record, error) {
 }
 
 func decodeRecord(text []byte) (r record, err error) {
-	if err = json.Unmarshal(text, &r); r.Format > recordFormat {
+	if err = json.Unmarshal(text, &r); r.Format > regionsFormat {
 		return r, api.Fail(api.NotAvailable, "a later version of Selvedge has applied this application: upgrade this location")
 	}
 	return r, err
@@ -121,7 +126,10 @@ func decodeRecord(text []byte) (r record, err error) {
 // record returns the encoded record of a plan.
 func (p *plan) record(managed map[definition.Object]bool) []byte {
 	r := record{Format: recordFormat, Version: p.version, Contents: *p.want.digested(), Managed: slices.SortedFunc(maps.Keys(managed), compareObjects),
-		Local: map[string][]definition.Object{}}
+		Local: map[string][]definition.Object{}, NewlyPlaced: names(p.newlyPlaced)}
+	if p.want.usesRegions() || slices.ContainsFunc(r.Managed, func(o definition.Object) bool { return o.Kind == kindRegion }) {
+		r.Format = regionsFormat
+	}
 	maps.Copy(r.Local, p.stored.Local)
 	here := p.target.service.Local().Name
 	delete(r.Local, here)

@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -32,7 +33,10 @@ func normalStream(name string, s definition.Stream) (definition.Stream, error) {
 	for subscription, declared := range s.Subscriptions {
 		s.Subscriptions[subscription] = normalSubscription(name, subscription, declared)
 	}
-	return s, at(err, "retention")
+	if isEvents(name) && s.Placement != nil {
+		return s, at(errors.New("events have the placement of their collection: declare it there"), "placement")
+	}
+	return s, cmp.Or(at(err, "retention"), checkPlacement(s.Placement))
 }
 
 func normalSubscription(parent, name string, s definition.Subscription) definition.Subscription {
@@ -60,13 +64,16 @@ func (p *plan) planStreams() {
 		} else if !collections[publisher].Events {
 			p.problems.addf([]string{"streams", name}, "this stream needs the collection %q with events: true", publisher)
 		}
+		if len(want.Subscriptions) > 0 && (p.want.isPlaced(name) || p.have.isPlaced(name)) {
+			p.problems.addf([]string{"streams", name, "subscriptions"}, "each region has its own subscriptions of a placed stream: create them in the regions after the apply, or read the stream with a function or a pipeline")
+		}
 		p.planSubscriptions(name, have.Subscriptions, want.Subscriptions)
 		if events || has(p.have.Streams, name) {
 			p.alterStream(name, have, want)
 			continue
 		}
-		p.add(definition.Create, object(kindStream, name), []string{"streams", name}, nil).does(phaseStreams, "createStream", func(ctx context.Context, t *target) error {
-			return errorOf(t.streams().Create(ctx, t.call, api.StreamInfo{Name: name, Local: want.Local, Retention: retentionOf(want), Compact: want.Compact}))
+		p.add(definition.Create, object(kindStream, name), []string{"streams", name}, placementDetails(want.Placement)).does(phaseStreams, "createStream", func(ctx context.Context, t *target) error {
+			return errorOf(t.streams().Create(ctx, t.call, api.StreamInfo{Name: name, Local: want.Local, Retention: retentionOf(want), Compact: want.Compact, Placement: placementRequest(want.Placement)}))
 		})
 	}
 	for _, s := range removals(p, kindStream, "streams", p.have.Streams, declared) {
@@ -81,7 +88,7 @@ func (p *plan) alterStream(name string, have, want definition.Stream) {
 		return
 	}
 	s := p.add(definition.Update, object(kindStream, name), []string{"streams", name}, differences(have, want))
-	checkUnaltered(p, s.path, have, want, "local")
+	checkUnaltered(p, s.path, have, want, "local", "placement")
 	s.does(phaseStreams, "keepStream", func(ctx context.Context, t *target) error {
 		return errorOf(t.streams().Change(ctx, t.call, name, api.StreamChange{Retention: new(retentionOf(want)), Compact: &want.Compact}))
 	})

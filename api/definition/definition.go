@@ -9,6 +9,7 @@ import "github.com/selvedge-db/selvedge/value"
 
 // Definition declares an application.
 type Definition struct {
+	Regions       map[string]Region        `json:"regions,omitempty" doc:"Sets of locations that store the rows of placed collections and streams, by name."`
 	Collections   map[string]Collection    `json:"collections,omitempty" doc:"Collections by name."`
 	Graphs        map[string]Graph         `json:"graphs,omitempty" doc:"Named graphs."`
 	Streams       map[string]Stream        `json:"streams,omitempty" doc:"Streams by name. COLLECTION:events is the stream of a collection's changes."`
@@ -25,6 +26,21 @@ type Definition struct {
 	Files         map[string][]byte        `json:"files,omitempty" doc:"Static files by path, in base64."`
 }
 
+// Region declares a region.
+type Region struct {
+	Locations []string `json:"locations" doc:"The locations that store its rows."`
+	Outside   string   `json:"outside,omitempty" enum:"refuse aggregates forward" doc:"What other locations may do with its data; refuse by default."`
+	Public    []string `json:"public,omitempty" doc:"The fields by which aggregates that leave it may be grouped, each as COLLECTION.FIELD."`
+}
+
+// Placement says in which region each row is stored. It has one of By, Here and ShardBy.
+type Placement struct {
+	By      string   `json:"by,omitempty" doc:"The field that holds a region or a regional key."`
+	Here    []string `json:"here,omitempty" doc:"Regions; a row goes to the first one that has the receiving location."`
+	ShardBy string   `json:"shardBy,omitempty" doc:"The field whose hash chooses a shard."`
+	Shards  int      `json:"shards,omitempty" doc:"The number of shards, with shardBy."`
+}
+
 // The types of collections.
 const (
 	Document   = "document"
@@ -37,6 +53,7 @@ const (
 type Collection struct {
 	Type        string                 `json:"type,omitempty" enum:"document edge keyvalue timeseries" doc:"What it holds; document by default. It cannot change."`
 	Local       bool                   `json:"isLocal,omitempty" doc:"It exists only at the location that applies. This cannot change."`
+	Placement   *Placement             `json:"placement,omitempty" doc:"Store each row in one region only. This cannot change."`
 	Schema      value.Value            `json:"schema,omitzero" doc:"A JSON Schema for its documents, or {rule, level, message}."`
 	CRDT        map[string]value.Value `json:"crdt,omitempty" doc:"How fields merge, by path, as in {type: counter, min: 0}. Fields can only be added."`
 	Strong      value.Value            `json:"strong,omitzero" doc:"true, or {home: document, collection or a field}: one location at a time writes a document."`
@@ -97,6 +114,7 @@ type EdgeDefinition struct {
 // Stream declares a stream.
 type Stream struct {
 	Local         bool                    `json:"local,omitempty" doc:"It exists only at the location that applies. This cannot change."`
+	Placement     *Placement              `json:"placement,omitempty" doc:"Store each message in one region only. This cannot change."`
 	Retention     string                  `json:"retention,omitempty" doc:"How long messages are kept, as in 7d or 12h; 3d by default."`
 	Compact       bool                    `json:"compact,omitempty" doc:"Keep the last message of each key beyond the retention."`
 	Subscriptions map[string]Subscription `json:"subscriptions,omitempty" doc:"Its subscriptions by name."`

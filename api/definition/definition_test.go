@@ -33,6 +33,7 @@ func TestDecodeAgreesWithSchema(t *testing.T) {
 		`{"collections":{"a":{"type":3}}}`:              "collections.a.type: want one of document, edge",
 		`{"collections":{"a":{"indexes":[{}]}}}`:        "collections.a.indexes.0: fields is missing",
 		`{"subjectLimits":{"streams":1.5}}`:             "subjectLimits.streams: want a whole number",
+		`{"streams":{"s":{"placement":{"shard":2}}}}`:   "streams.s.placement.shard: unknown member",
 		`{"secrets":[null]}`:                            "secrets.0: want a value of type string",
 		`{"functions":{"f":{"code":"x","roles":null}}}`: "functions.f.roles: want a list",
 	} {

@@ -23,6 +23,8 @@ func schemaOf(t reflect.Type) map[string]any {
 	switch {
 	case s["type"] == "":
 		clear(s)
+	case t.Kind() == reflect.Pointer:
+		return schemaOf(t.Elem())
 	case s["type"] == "array":
 		s["items"] = schemaOf(t.Elem())
 	case t.Kind() == reflect.Map:

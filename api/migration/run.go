@@ -105,6 +105,9 @@ func (m *Migration) canShrink(err error) bool {
 	return paged
 }
 
+// GlobalOnly ends the refusal of a migration that uses a placed collection or stream.
+const GlobalOnly = "a migration reaches only global data: after the apply, run a query or a function in each region instead"
+
 // batchError names the migration and the batch in an error. A transient error keeps its code.
 func batchError(c *applylock.Checkpoint, err error) error {
 	e := errcode.From(err)
@@ -115,6 +118,8 @@ func batchError(c *applylock.Checkpoint, err error) error {
 	switch e.Code {
 	case errcode.CollectionNotFound:
 		hint = "; if the application no longer has that collection, delete the migration"
+	case errcode.WrongScope: // its own message recommends a header, which does not help here
+		return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: it uses a placed collection or stream, and %s", c.Name, c.Batches+1, GlobalOnly)
 	case errcode.TransactionTooLarge:
 		hint = "; work in smaller batches"
 	}

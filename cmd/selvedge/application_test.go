@@ -273,9 +273,12 @@ func (w *workspace) checkReferenceManifest() {
 func TestPullThenApplyChangesNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorkspace(t)
-	w.serve("selvedge dev --locations 1 --api-key " + testKey)
+	w.serve("selvedge dev --locations fra --api-key " + testKey)
 	for seed := range testsize.Of[uint64](3, 10) {
 		name, random := fmt.Sprint("seed", seed), definitiontest.Random(rand.New(rand.NewPCG(seed, 0)))
+		if seed%3 == 0 {
+			definitiontest.AddRegions(rand.New(rand.NewPCG(seed, 1)), random, "fra")
+		}
 		definition, err := json.Marshal(random)
 		w.must(err)
 		c, err := client.New(client.Config{URL: w.url(0), APIKey: testKey, Fabric: name})

@@ -37,14 +37,15 @@ type Watcher struct {
 	// Ready is printed once: when all locations have the first version, or applying it has failed.
 	Ready string
 
-	out         io.Writer // Target.Messages, for concurrent use
-	ready       sync.Once
-	inputs      []string // of the last project that loaded
-	applied     string   // the fabric of the last apply; empty after a failure
-	retrying    string   // the error for which the apply is being repeated
-	shownSites  string
-	logs        logFollowers
-	stopRollout func()
+	out          io.Writer // Target.Messages, for concurrent use
+	ready        sync.Once
+	inputs       []string // of the last project that loaded
+	applied      string   // the fabric of the last apply; empty after a failure
+	retrying     string   // the error for which the apply is being repeated
+	shownRegions string
+	shownSites   string
+	logs         logFollowers
+	stopRollout  func()
 }
 
 // lockedWriter serialises the writes of several goroutines.
@@ -126,6 +127,14 @@ func (w *Watcher) apply(ctx context.Context) error {
 	deployment, err := target.Prepare(ctx, p, true)
 	if err != nil {
 		return err
+	}
+	warnings, err := deployment.fitRegions(w.Locations)
+	if err != nil {
+		return err
+	}
+	if warnings != w.shownRegions {
+		w.shownRegions = warnings
+		fmt.Fprint(w.out, warnings)
 	}
 	if deployment.newFabric {
 		w.logs.reset()

@@ -128,10 +128,10 @@ func randomSecret() string {
 // rewriteExpandable returns a copy of a definition in which the texts that may have variables are rewritten.
 func rewriteExpandable(definition object, rewrite func(text string, path []string) string) object {
 	out := maps.Clone(definition)
-	for _, section := range []string{"functions", "issuers"} {
+	for _, section := range []string{"functions", "issuers", "regions"} {
 		if v, ok := out[section]; ok {
 			out[section] = rewriteStrings(v, []string{section}, func(text string, path []string) string {
-				if section == "issuers" || len(path) > 2 && path[2] == "hosts" {
+				if section == "issuers" || len(path) > 2 && (path[2] == "hosts" || path[2] == "locations") {
 					return rewrite(text, path)
 				}
 				return text

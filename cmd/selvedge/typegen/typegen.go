@@ -44,6 +44,7 @@ type collection struct {
 	Schema     any
 	CRDT       map[string]any
 	Expiration bool
+	Placement  struct{ By, ShardBy string }
 	TimeSeries *struct{ Values []string }
 }
 
@@ -112,7 +113,7 @@ func (t *translator) collection(c collection) string {
 	return intersection(parts)
 }
 
-// modelFields returns the fields that follow from the type of a collection.
+// modelFields returns the fields that follow from the type and the placement of a collection.
 func (c *collection) modelFields() (fields []string) {
 	switch {
 	case c.Type == "edge":
@@ -123,6 +124,13 @@ func (c *collection) modelFields() (fields []string) {
 		for _, name := range c.TimeSeries.Values {
 			fields = append(fields, literal(name)+"?: number | null")
 		}
+	}
+	switch p := c.Placement; {
+	case slices.Contains([]string{"", "_key", "_from", "_to"}, p.By+p.ShardBy): // these have their types already
+	case p.By != "":
+		fields = append(fields, literal(p.By)+": string")
+	default:
+		fields = append(fields, literal(p.ShardBy)+": string | number")
 	}
 	if c.Expiration {
 		fields = append(fields, "expireAt?: number")

@@ -1,0 +1,177 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+func (t *target) regions() api.Regions { return api.Regions{Service: t.service, Call: t.call} }
+
+func (t *target) readRegions(_ context.Context, c *contents) error {
+	c.Regions = map[string]definition.Region{}
+	for _, r := range t.regions().List() {
+		c.Regions[r.Name] = regionOf(r.Region)
+	}
+	return nil
+}
+
+// locations names the members of the fabric, and the locations that are joining it.
+func (t *target) locations(ctx context.Context) []string {
+	state, _ := t.service.MeshState(ctx, t.call) // it fails only for a dropped fabric
+	return sortedSet(slices.Concat(state.Joining, t.otherLocations(), []string{t.service.Local().Name}))
+}
+
+// regionOf returns the normal form of a region.
+func regionOf(r region.Region) definition.Region {
+	return definition.Region{Locations: orEmpty(sortedSet(r.Locations)), Outside: string(omit(r.Outside, region.Refuse)), Public: sortedSet(r.Public)}
+}
+
+func normalRegion(name string, r definition.Region) (definition.Region, error) {
+	r = regionOf(region.Region{Locations: r.Locations, Outside: policyOf(r), Public: r.Public})
+	return r, cmp.Or(region.CheckName(name), regionChange(definition.Region{}, r).Check(), at(regional.Change{Locations: r.Locations}.Check(), "locations"))
+}
+
+func policyOf(r definition.Region) region.Policy {
+	return cmp.Or(region.Policy(r.Outside), region.Refuse)
+}
+
+// regionChange leaves equal locations out, because only root may name them in an update.
+func regionChange(from, to definition.Region) regional.Change {
+	change := regional.Change{Outside: new(policyOf(to)), Public: orEmpty(to.Public)}
+	if !slices.Equal(from.Locations, to.Locations) {
+		change.Locations = to.Locations
+	}
+	return change
+}
+
+// regionPlanner adds the steps for regions to a plan.
+type regionPlanner struct {
+	plan       *plan
+	locations  []string                         // of the fabric
+	placements map[string]*definition.Placement // that the fabric holds after the plan
+	shards     map[string]bool                  // that those placements imply
+}
+
+func (r regionPlanner) addSteps(ctx context.Context) {
+	p := r.plan
+	if len(p.have.Regions)+len(p.want.Regions) == 0 {
+		return
+	}
+	var final contents
+	final.Collections = remaining(p, kindCollection, p.have.Collections, p.want.Collections)
+	final.Streams = remaining(p, kindStream, p.have.Streams, p.want.Streams)
+	r.locations, r.placements = p.target.locations(ctx), final.placements()
+	r.shards = shardsOf(r.placements)
+	for _, s := range puts(p, kindRegion, "regions", p.have.Regions, p.want.Regions) {
+		r.put(s)
+		if r.shards[s.Name] && policyOf(p.want.Regions[s.Name]) != region.Forward {
+			s.warnf("it is a shard, and without outside: forward only its members answer for its rows")
+		}
+	}
+	r.remove()
+}
+
+// remove drops the regions that are no longer declared, except for shards that are in use.
+func (r regionPlanner) remove() {
+	p := r.plan
+	removable := maps.Clone(p.have.Regions)
+	maps.DeleteFunc(removable, func(name string, _ definition.Region) bool { return r.shards[name] })
+	noneLeft := len(r.shards)+len(remaining(p, kindRegion, p.have.Regions, p.want.Regions)) == 0
+	for _, s := range removals(p, kindRegion, "regions", removable, p.want.Regions) {
+		for _, name := range names(r.placements) {
+			if noneLeft || slices.Contains(r.placements[name].Here, s.Name) {
+				p.problems.addf(s.path, "the placement of %q needs this region: keep the region, or remove both", name)
+			}
+		}
+		s.Destructive = "all documents, messages and erasure receipts in it are lost"
+		s.does(phaseRemoveRegions, "dropRegion", func(ctx context.Context, t *target) error { return t.regions().Drop(ctx, s.Name, false) })
+	}
+}
+
+// put completes the step that creates or updates a region.
+func (r regionPlanner) put(s *step) {
+	p := r.plan
+	have, want := p.have.Regions[s.Name], p.want.Regions[s.Name]
+	change := regionChange(have, want)
+	for _, name := range without(change.Locations, r.locations) {
+		p.problems.addf([]string{"regions", s.Name, "locations"}, "the fabric is at %s, and not at %q: correct the name, or add the location with `selvedge fabric locations`", strings.Join(r.locations, ", "), name)
+	}
+	if s.Action == definition.Create {
+		s.Details = []string{"locations: " + strings.Join(want.Locations, ", "), "outside: " + string(policyOf(want))}
+		if len(want.Public) > 0 {
+			s.Details = append(s.Details, "public: "+strings.Join(want.Public, ", "))
+		}
+		s.does(phaseRegions, "createRegion", func(ctx context.Context, t *target) error { return t.regions().Create(ctx, s.Name, change) })
+	} else {
+		s.warnAboutExposure(have, want)
+		s.does(phaseRegions, "updateRegion", func(ctx context.Context, t *target) error {
+			if change.Locations != nil && !p.target.call.Identity.Root() { // a rehearsal calls the verb as root
+				return api.Fail(api.Forbidden, "only the user root may change the locations of region %s", s.Name)
+			}
+			return t.regions().Update(ctx, s.Name, change)
+		})
+	}
+	for _, field := range want.Public {
+		if name, _, _ := strings.Cut(field, "."); !isEvents(name) && p.want.kindOf(name) == "" && p.have.kindOf(name) == "" {
+			s.warnf("%s is public, but no collection or stream %q is declared", field, name)
+		}
+	}
+}
+
+// warnAboutExposure spells out where the data of a region goes after an update.
+func (s *step) warnAboutExposure(have, want definition.Region) {
+	if added := without(want.Locations, have.Locations); len(added) > 0 {
+		s.warnf("all its data is copied to %s", strings.Join(added, ", "))
+	}
+	if removed := without(have.Locations, want.Locations); len(removed) > 0 {
+		s.warnf("its data is deleted at %s, after a remaining member has it", strings.Join(removed, ", "))
+	}
+	switch before, after := policyOf(have), policyOf(want); {
+	case before != region.Forward && after == region.Forward:
+		s.warnf("its rows may now pass through locations outside it")
+	case before == region.Refuse && after == region.Aggregates:
+		s.warnf("counts, sums and averages of its rows may now leave it")
+		have.Public = nil // they had no effect
+	}
+	if added := without(want.Public, have.Public); len(added) > 0 && policyOf(want) == region.Aggregates {
+		s.warnf("the values of %s may now leave it", strings.Join(added, ", "))
+	}
+}
+
+func without(list, others []string) []string {
+	excluded := setOf(others)
+	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return excluded[item] })
+}
+
+// omitImpliedShards removes the shards that the placements would create as they are.
+func (c *contents) omitImpliedShards(locations []string, managed map[definition.Object]bool) {
+	placements := c.placements()
+	implied := shardsOf(placements)
+	for _, placement := range placements {
+		for _, name := range placement.Here {
+			delete(implied, name)
+		}
+	}
+	maps.DeleteFunc(c.Regions, func(name string, r definition.Region) bool {
+		return implied[name] && !managed[object(kindRegion, name)] && same(r, definition.Region{Locations: locations, Outside: string(region.Forward)})
+	})
+}
+
+// checkPipelines deploys the pipelines of the copy again if regions change, because a policy may forbid what an unchanged one exports.
+func (r *rehearsal) checkPipelines(ctx context.Context, pipelines map[string]definition.Pipeline) {
+	if !slices.ContainsFunc(r.plan.steps, func(s *step) bool { return s.phase == phaseRegions }) {
+		return
+	}
+	for _, name := range names(pipelines) {
+		request := api.PipelineRequest{Name: name, Text: pipelines[name].Program, Active: enabled(pipelines[name].Active)}
+		r.plan.problems.add(errorOf(api.PipelinesOf(r.copy.service).Deploy(ctx, r.copy.call, request)), "pipelines", name)
+	}
+}

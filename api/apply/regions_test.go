@@ -1,0 +1,97 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api/definition"
+)
+
+const (
+	regionEU     = `"regions":{"eu":{"locations":["fra"]}}`
+	placedA      = `"collections":{"a":{"placement":{"by":"region"},"events":true}}`
+	placedInEU   = regionEU + "," + placedA
+	shardedCarts = `"collections":{"carts":{"placement":{"shardBy":"user","shards":2}}}`
+)
+
+func migrationOf(query string) string {
+	return `,"migrations":[{"name":"m","language":"c8ql","code":"` + query + `"}]`
+}
+
+func newWorldOfThree(t testing.TB) *world {
+	w := newWorld(t)
+	w.others = []string{"lon", "nyc"}
+	return w
+}
+
+func TestExposureIsInThePlan(t *testing.T) {
+	t.Parallel()
+	w := newWorldOfThree(t)
+	w.must(errorOf(w.apply(w.declare("{" + placedInEU + "}"))))
+	before := w.pull()
+	for _, c := range []struct{ settings, want string }{
+		{`["fra","nyc"]`, "copied to nyc"},
+		{`["lon"]`, "deleted at fra"},
+		{`["fra"],"outside":"forward"`, "pass through locations outside"},
+		{`["fra"],"outside":"aggregates","public":["a.city"]`, "a.city may now leave"},
+		{`["fra"],"public":["b.city"]`, "b.city is public, but"},
+	} {
+		d := w.diff(w.declare(`{"regions":{"eu":{"locations":` + c.settings + `}},` + placedA + `}`))
+		if len(d.Problems) > 0 || !strings.Contains(string(encode(d.Changes)), c.want) || !same(before, w.pull()) {
+			t.Errorf("%s: %s", c.settings, encode(d))
+		}
+	}
+}
+
+func TestImpliedShards(t *testing.T) {
+	t.Parallel()
+	w := newWorldOfThree(t)
+	w.must(errorOf(w.apply(w.declare(`{"regions":{"s1of2":{"locations":["lon"],"outside":"forward"}},` + shardedCarts + `}`))))
+	w.wantUnchanged(w.declare("{" + shardedCarts + "}"))
+	if s, pulled := w.status(), names(w.pull().Regions); len(s.Drift)+len(s.Unmanaged) > 0 || !slices.Equal(pulled, []string{"s1of2"}) {
+		t.Errorf("%s, and the pull has %v", encode(s), pulled)
+	}
+}
+
+func TestContinuedApplyKnowsItsPlacedCollectionsAreEmpty(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	r := w.declare("{" + regionEU + `,"collections":{"a":{"placement":{"here":["eu"]},"events":true,"indexes":[{"type":"ttl","fields":["at"]}]}},
+		"streams":{"a:events":{"retention":"1h"}},"functions":{"f":{"code":"x","stream":"a:events"}},"queries":{"q":{"query":"FOR d IN a RETURN d"}}}`)
+	w.must(errorOf(w.apply(r, oneStepPerRequest)))
+	w.wantUnchanged(r)
+
+	w.regions.reset(nil) // as after a drop with force
+	if changes, err := w.apply(r); err != nil || fmt.Sprint(changes) != "[create region eu]" {
+		t.Errorf("%v: %v", changes, err)
+	}
+}
+
+func TestMigrationNeverSeesAnEmptyParent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	_, err := w.apply(w.declare("{" + placedInEU + migrationOf(`RETURN DOCUMENT(CONCAT('a/eu:', RAND()))`) + "}"))
+	if !strings.Contains(fmt.Sprint(err), "only global") || len(w.status().Migrations) > 0 {
+		t.Errorf("%v, with %v", err, w.status().Migrations)
+	}
+}
+
+func TestRecordWithRegions(t *testing.T) {
+	t.Parallel()
+	const sample = `{"format":2,"version":"ab","contents":{` + regionEU + `,"collections":{"a":{"placement":{"by":"region"}}}},` +
+		`"managed":[{"kind":"collection","name":"a"},{"kind":"region","name":"eu"}],"newlyPlaced":["a"]}`
+	if r, err := decodeRecord([]byte(sample)); err != nil || string(encode(r)) != sample {
+		t.Errorf("%s: %v", encode(r), err)
+	}
+	w := newWorld(t)
+	for i, text := range []string{`"collections":{"b":{}}`, regionEU + `,"collections":{"b":{}}`} {
+		w.must(errorOf(w.apply(w.declare("{" + text + "}"))))
+		if r, err := loadRecord(w.fabric); err != nil || r.Format != i+1 {
+			t.Errorf("%s has the format %d: %v", text, r.Format, err)
+		}
+	}
+}
+
+func isGeneratedShard(name string, _ definition.Region) bool { return strings.HasSuffix(name, "of2") }

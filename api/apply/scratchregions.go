@@ -1,0 +1,107 @@
+package apply
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// scratchRegions is the directory of a scratchLocation. Its regions have settings, but no fabrics.
+type scratchRegions struct {
+	location *scratchLocation
+
+	mu   sync.Mutex
+	list []regional.Info // sorted by name; replaced and never changed, because readers keep it
+}
+
+// reset replaces all regions by a sorted list.
+func (d *scratchRegions) reset(list []regional.Info) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.list = list
+}
+
+// admitAll sets regions that refuse nothing in the contents, even if a region was dropped or closed after an object was created.
+func (d *scratchRegions) admitAll(c *contents) {
+	all := names(c.Regions)
+	for _, p := range c.placements() {
+		all = append(append(all, "any"), p.Here...) // a placement by a field needs at least one region
+	}
+	var list []regional.Info
+	for _, name := range sortedSet(all) {
+		list = append(list, regional.Info{Region: region.Region{Name: name, Outside: region.Forward}})
+	}
+	d.reset(list)
+}
+
+// List implements regional.Directory.
+func (d *scratchRegions) List(_, _ string) []regional.Info {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.list
+}
+
+// URLs implements regional.Directory.
+func (*scratchRegions) URLs(regional.Ref) []string { return nil }
+
+// Open implements regional.Directory.
+func (*scratchRegions) Open(_ context.Context, ref regional.Ref) (*fabric.Fabric, error) {
+	return nil, api.Fail(api.WrongScope, "an apply does not reach the rows of region %s", ref.Region)
+}
+
+// Call implements regional.Directory. The verbs of an apply only ask about definitions, and an empty region reports no objection.
+func (*scratchRegions) Call(context.Context, regional.Ref, string, []byte) ([]byte, error) {
+	return []byte("{}"), nil
+}
+
+// CallAt implements regional.Directory.
+func (d *scratchRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	return d.Call(ctx, ref, method, body)
+}
+
+// Handle implements regional.Directory.
+func (*scratchRegions) Handle(string, regional.Handler) {}
+
+// Create implements regional.Admin.
+func (d *scratchRegions) Create(ctx context.Context, ref regional.Ref, settings regional.Change) error {
+	return d.Update(ctx, ref, settings)
+}
+
+// Update implements regional.Admin. It adds a missing region.
+func (d *scratchRegions) Update(_ context.Context, ref regional.Ref, change regional.Change) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.list = slices.Clone(d.list)
+	here := d.location.place.Name
+	i, exists := slices.BinarySearchFunc(d.list, ref.Region, func(r regional.Info, name string) int { return strings.Compare(r.Name, name) })
+	if !exists {
+		everywhere := sortedSet(append([]string{here}, d.location.others...))
+		d.list = slices.Insert(d.list, i, regional.Info{Region: region.Region{Name: ref.Region, Locations: everywhere, Outside: region.Refuse}})
+	}
+	r := &d.list[i]
+	if change.Locations != nil {
+		r.Locations = sortedSet(change.Locations)
+	}
+	if change.Outside != nil {
+		r.Outside = *change.Outside
+	}
+	if change.Public != nil {
+		r.Public = change.Public
+	}
+	r.Member = slices.Contains(r.Locations, here)
+	return nil
+}
+
+// Drop implements regional.Admin.
+func (d *scratchRegions) Drop(_ context.Context, ref regional.Ref) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.list = slices.DeleteFunc(slices.Clone(d.list), func(r regional.Info) bool { return r.Name == ref.Region })
+	return nil
+}

@@ -1,0 +1,47 @@
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api/definition"
+)
+
+// fitRegions limits the regions to the locations of a dev planet, and gives the first location to one that has none of them.
+// It returns a line for each region that it has changed.
+func (d *Deployment) fitRegions(planet []Location) (warnings string, err error) {
+	var sections map[string]json.RawMessage
+	if err := json.Unmarshal(d.request.Definition, &sections); err != nil || sections["regions"] == nil {
+		return "", err
+	}
+	var regions map[string]definition.Region // loading the project has refused unknown members
+	if err := json.Unmarshal(sections["regions"], &regions); err != nil {
+		return "", fmt.Errorf("regions: %w", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(regions)) {
+		r := regions[name]
+		var present, absent []string
+		for _, location := range r.Locations {
+			if slices.ContainsFunc(planet, func(l Location) bool { return l.Name == location }) {
+				present = append(present, location)
+			} else {
+				absent = append(absent, location)
+			}
+		}
+		if len(absent) == 0 {
+			continue
+		}
+		if r.Locations = present; len(present) == 0 {
+			r.Locations = []string{planet[0].Name}
+		}
+		regions[name] = r
+		warnings += fmt.Sprintf("warning: region %s runs at %s, because this planet lacks %s; --locations chooses its locations\n", name, strings.Join(r.Locations, ", "), strings.Join(absent, ", "))
+	}
+	if sections["regions"], err = json.Marshal(regions); err == nil {
+		d.request.Definition, err = json.Marshal(sections)
+	}
+	return warnings, err
+}
