@@ -80,7 +80,7 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{placedInEU, regionEU + `,"collections":{"a":{}}`, `a.placement: placement cannot be altered`},
 		{`"streams":{"s":{}}`, regionEU + `,"streams":{"s":{"placement":{"by":"_key"}}}`, `s.placement: placement cannot be altered`},
 		{`"regions":{"eu":{"locations":["fra"],"outside":"forward"}},"streams":{"s":{"placement":{"by":"_key"}}},` + copying,
-			regionEU + `,"streams":{"s":{"placement":{"by":"_key"}}},` + copying, `pipelines.p: `},
+			regionEU + `,"streams":{"s":{"placement":{"by":"_key"}}},` + copying, `region eu`},
 		{placedInEU, placedA, `needs this region`},
 
 		{regionEU, ``, `remove region eu: all documents`},

@@ -185,6 +185,9 @@ func (t *target) readPipelines(_ context.Context, c *contents) error {
 	for _, d := range list {
 		c.Pipelines[d.Name] = definition.Pipeline{Program: d.Text, Active: optOut(!d.Stopped), Locations: d.LocationNames()}
 		for _, name := range pipelineTargets(d.Name, d.Text) {
+			if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, name) {
+				c.implied[name] = true
+			}
 			c.outputs[strings.TrimSuffix(name, rows.EventsOf(""))] = true
 		}
 	}

@@ -50,7 +50,8 @@ func danglingReferences(ctx context.Context, t *target, c *contents) (found prob
 	}
 	for name, p := range c.Pipelines {
 		d := pipelinerunner.Definition{Name: name, Text: p.Program}
-		need(kindCollection, pipelineTargets(name, p.Program), "pipelines", name)
+		provided := func(target string) bool { return c.implied[target] && pipelinerunner.IsOwnStream(name, target) } // it may exist only in regions
+		need(kindCollection, slices.DeleteFunc(pipelineTargets(name, p.Program), provided), "pipelines", name)
 		need(kindQuery, d.Grant().Queries, "pipelines", name)
 		need(kindSecret, d.Secrets(), "pipelines", name)
 	}

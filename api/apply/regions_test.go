@@ -59,6 +59,7 @@ func TestContinuedApplyKnowsItsPlacedCollectionsAreEmpty(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	r := w.declare("{" + regionEU + `,"collections":{"a":{"placement":{"here":["eu"]},"events":true,"indexes":[{"type":"ttl","fields":["at"]}]}},
+		"materialized":{"m":{"query":"FOR d IN a COLLECT n = d.n WITH COUNT INTO c RETURN {n, c}","indexes":[{"fields":["n"]}]}},
 		"streams":{"a:events":{"retention":"1h"}},"functions":{"f":{"code":"x","stream":"a:events"}},"queries":{"q":{"query":"FOR d IN a RETURN d"}}}`)
 	w.must(errorOf(w.apply(r, oneStepPerRequest)))
 	w.wantUnchanged(r)
