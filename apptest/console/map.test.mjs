@@ -102,7 +102,7 @@ for (const [look, options] of Object.entries({ light: {}, dark: { colorScheme: '
     assert.deepEqual((await named(page)).filter((name) => ['bcn', 'pvg'].includes(name)).sort(), ['bcn', 'pvg'], 'locations in trouble are named')
     assert.deepEqual(await overlapping(page), [])
     assert.equal(await page.evaluate(() => document.querySelector('main').scrollWidth <= innerWidth), true)
-    await shot(page, `planet-regions-trouble-${look}`)
+    await shot(page, `planet-areas-trouble-${look}`)
     if (look === 'dark') await axe()
 
     await europe.focus()

@@ -4,6 +4,7 @@
 import { Attempt, seen } from './attempt.js'
 import { ApiError, aborted, ofNetwork, ofReply } from './errors.js'
 import { events } from './eventstream.js'
+import { runsInRegion } from './scope.js'
 import * as session from './session.js'
 import { fetchWithProgress } from './uploadprogress.js'
 
@@ -35,14 +36,15 @@ export function here() {
 }
 
 // api gives the calls into one fabric at one location. origin is '' for the
-// location that serves this page, else its URL.
-export function api(fabric, origin = '') {
+// location that serves this page, else its URL. With scope, requests about rows run in that region.
+export function api(fabric, origin = '', scope = '') {
   const base = `${origin.replace(/\/+$/, '')}/_fabric/${segment(fabric)}/_api`
   const where = origin ? origin.replace(/^https?:\/\//, '') : 'the location'
-  const context = { base, origin, where }
+  const context = { base, origin, where, scope }
   return {
     fabric,
     origin,
+    scope,
     // call answers the parsed JSON, with raw the text. A string as body is sent
     // as it is. timeout is in milliseconds, 0 for none. With keepalive it is sent
     // even when the tab is closed then. onUpload gets how many bytes of the body are sent.
@@ -51,7 +53,8 @@ export function api(fabric, origin = '') {
     response: (method, path, options = {}) => request(context, method, path, options),
     stream: (path, options = {}) => stream(context, path, options),
     download: (path, options = {}) => download(context, path, options),
-    at: (url, other = fabric) => api(other, url),
+    at: (url, other = fabric) => api(other, url, other === fabric ? scope : ''),
+    inRegion: (name) => api(fabric, origin, name),
     get system() {
       return fabric === '_system' ? this : api('_system', origin)
     },
@@ -76,6 +79,7 @@ function limited(signal, timeout) {
 async function send(context, method, path, { body, query, signal, headers, timeout = patience, keepalive = false, authorization, onUpload }) {
   const all = new Headers(headers)
   if (authorization) all.set('Authorization', authorization)
+  if (context.scope && runsInRegion(method, path, context.scope)) all.set('Selvedge-Region', context.scope)
   let content
   if (body !== undefined) {
     content = typeof body === 'string' || body instanceof Blob || body instanceof ArrayBuffer ? body : JSON.stringify(body)

@@ -13,7 +13,7 @@ export class ApiError extends Error {
     this.body = body
     this.text = text
     this.retryAfter = retryAfter
-    this.next = next ?? nextStep(status, code)
+    this.next = next ?? (code === 'outside-region' ? outsideStep(body?.region) : nextStep(status, code))
   }
 }
 
@@ -55,6 +55,12 @@ const steps = {
   'read-only': 'This location accepts no writes now; the message says why. Open the console at another location.',
   'shutting-down': 'Open the console at another location.',
   misdirected: 'Open the console under localhost or an IP address, or add the name to http.hosts.',
+  'wrong-scope': 'Under Region at the top of the page, choose the region of these rows. To write global collections, choose none.',
+  'region-not-found': 'The layer Regions of the Planet page lists the regions. Create one with selvedge region create.',
+  'region-unreachable': 'Look for cut links on the Planet page, or choose the region at the top of the page to ask a member directly.',
+  'subject-moving': 'Its data subject is moving to another region. Try again in a moment.',
+  'subject-moved': 'Its data subject has moved to another region. Use the new name at the beginning of the key.',
+  'subject-erased': 'Its data subject was erased. Use another key.',
   'dev-only': 'Links can be cut and delayed only in selvedge dev.',
   'not-available': 'The message names the alternative.',
   'route-not-found': 'This location runs an older version. Upgrade it.',
@@ -69,6 +75,10 @@ const steps = {
   'location-not-found': 'Choose a location that the Planet page shows.',
   refused: 'The message names the rule.',
   internal: 'Search the log of the location for the request id of the message.',
+}
+
+function outsideStep(region) {
+  return `The policy of the region keeps its data at its members. Choose ${region || 'one region'} under Region at the top of the page: the console then asks a member.`
 }
 
 // nextStep is what to do after a failure.

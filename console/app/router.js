@@ -4,9 +4,25 @@
 export const base = '/console/'
 export const systemFabric = '_system'
 
+const concealed = new Set()
+
+// conceal moves the segments and parameters of a fabric's addresses into the fragment. They may hold regional keys, which a
+// reload would otherwise send to a location outside the region.
+export function conceal(fabric) {
+  concealed.add(fabric)
+}
+
+// hasRoute tells whether the fragment of an address is a concealed route.
+export const hasRoute = (url) => url.hash.startsWith('#/')
+
 // parse reads an address, as {page, path, query, fabric}; fabric is null when it is
 // not named.
 export function parse(url) {
+  if (hasRoute(url)) {
+    const fabric = url.searchParams.get('fabric') ?? systemFabric
+    conceal(fabric)
+    return { ...parse(new URL(url.pathname + url.hash.slice(1), url)), fabric }
+  }
   const rest = url.pathname.startsWith(base) ? url.pathname.slice(base.length) : ''
   const [page = '', ...path] = rest.split('/').filter(Boolean).map(decode)
   const query = new URLSearchParams(url.search)
@@ -29,6 +45,9 @@ export function href(page, path = [], query = {}, fabric = systemFabric) {
   for (const [name, value] of query instanceof URLSearchParams ? query : Object.entries(query)) {
     if (value !== undefined && value !== null && name !== 'fabric') q.append(name, value)
   }
+  if (concealed.has(fabric) && (path.length > 0 || q.size > 0)) {
+    return `${base}${encodeURIComponent(page)}?${new URLSearchParams({ fabric })}#/${path.map(encodeURIComponent).join('/')}${q.size > 0 ? '?' + q : ''}`
+  }
   if (fabric && fabric !== systemFabric) q.set('fabric', fabric)
   const text = q.toString()
   return base + [page, ...path].map((part) => encodeURIComponent(part)).join('/') + (text ? '?' + text : '')
@@ -43,11 +62,11 @@ export function router(onRoute) {
     const link = ours(event)
     if (!link) return
     event.preventDefault()
-    go(link.pathname + link.search)
+    go(link.pathname + link.search + link.hash)
   })
 
   function go(address, replace = false) {
-    if (replace || address === location.pathname + location.search) history.replaceState(null, '', address)
+    if (replace || address === location.pathname + location.search + (hasRoute(location) ? location.hash : '')) history.replaceState(null, '', address)
     else history.pushState(null, '', address)
     arrive()
   }
@@ -59,6 +78,6 @@ export function router(onRoute) {
 function ours(event) {
   if (event.defaultPrevented || event.button !== 0 || event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return null
   const link = event.composedPath().find((node) => node instanceof HTMLAnchorElement)
-  if (!link || link.origin !== location.origin || !link.pathname.startsWith(base) || link.hash) return null
+  if (!link || link.origin !== location.origin || !link.pathname.startsWith(base) || (link.hash && !hasRoute(link))) return null
   return link.target || link.hasAttribute('download') ? null : link
 }

@@ -6,7 +6,8 @@
 //   /console/compute/functions/NAME     one of them; ?tab= says which part. Without a name it is a new one, of ?sample= if that is given
 //   /console/compute/pipelines/NAME     likewise
 
-import { replace } from '../../app/dom.js'
+import { h, replace } from '../../app/dom.js'
+import { listRegions } from '../../app/regions.js'
 import { application } from './application.js'
 import { detail } from './detail.js'
 import { flow } from './flow.js'
@@ -21,6 +22,13 @@ const views = { application, flow, samples: gallery }
 export function mount(root, context) {
   let current = null
   let shown = ''
+  let note = null
+
+  listRegions(context).then((regions) => {
+    if (regions.length === 0) return
+    note = h('p', { class: 'muted' }, 'Figures, logs and faults on this page leave out the work in regions. For those, use the commands with --region at a member.')
+    root.prepend(note)
+  }, () => {}) // the views report an unreachable location
 
   function show(route) {
     const [part = '', name = ''] = route.path
@@ -30,7 +38,7 @@ export function mount(root, context) {
     current?.close?.()
     context.route = route
     current = Object.hasOwn(kinds, part) ? detail(context, kinds[part], name, route) : Object.hasOwn(views, part) ? views[part](context) : home(context)
-    replace(root, current.node)
+    replace(root, note, current.node)
   }
   show(context.route)
   return { unmount: () => current.close?.(), changed: show }

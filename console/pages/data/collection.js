@@ -15,6 +15,7 @@ import { exportView } from './export.js'
 import { settingsView } from './settings.js'
 import { documentsView } from './documents.js'
 import { documentView } from './document.js'
+import { reach } from './placement.js'
 import { pointsView } from './points.js'
 import { messagesView } from './messages.js'
 import { subscriptionsView } from './subscriptions.js'
@@ -38,8 +39,11 @@ const tabOf = (route, kind) => TABS.find(t => t.id === route.query.get('tab') &&
 /** The feed of a stream: its messages are asked for by themselves. */
 const noFeed = { state: 'open', subscribe: () => () => {}, close() {} }
 
-/** {node, changed(route), close()} */
-export function collectionView(store, name, route) {
+/** A feed covers one region, so the view of all regions has none. */
+const noRegionFeed = { ...noFeed, state: 'none', opened: new Promise(() => {}) }
+
+/** {node, changed(route), close()}. onPlaced(route) takes over if a collection that was not listed yet turns out to be placed. */
+export function collectionView(store, name, route, onPlaced = null) {
   const life = scope(store.context.signal)
   const head = h('header', { class: 'data-head' })
   const body = h('div', { class: 'data-body' })
@@ -57,7 +61,7 @@ export function collectionView(store, name, route) {
     if (store.removed?.collection === name) store.removed = null // it is nothing to put back into another one
     if (store.collections.delete(name)) store.tell()
     replace(head)
-    replace(body, goneState(store, name, () => { store.load().catch(() => {}) }))
+    replace(body, goneState(store, name, () => { for (const one of [store, store.parent]) one?.load().catch(() => {}) }))
   }
 
   /** True when an error means that the collection is gone, and the page says so. */
@@ -76,9 +80,10 @@ export function collectionView(store, name, route) {
       return store.load().then(() => { if (!host.info) begin() }, error => { if (!aborted(error)) replace(body, problem(error, begin)) })
     }
     if (!host.info) return gone()
+    if (host.info.placement && onPlaced) return life.signal.aborted || onPlaced(host.route)
     host.kind = kindOf(host.info)
     host.feed?.close()
-    host.feed = host.kind === 'stream' ? noFeed : follow(store.api, name, {
+    host.feed = host.kind === 'stream' ? noFeed : host.info.placement && !store.context.region ? noRegionFeed : follow(store.api, name, {
       signal: life.signal,
       onState(state, error) { if (state === 'over' && error?.code === 'collection-not-found') gone(); else host.kept.feedState?.(state, error) },
     })
@@ -156,7 +161,7 @@ function showHead(host, head) {
 function truncate({ store, api, name, info, kind, signal, lost, kept }) {
   formDialog({
     title: `Truncate ${name}`, testid: 'data-truncate-dialog', action: 'Truncate', danger: true, typed: name,
-    body: h('p', null, `This removes ${info.count === undefined ? 'all' : 'all ' + count(info.count)} ${KINDS[kind].word} of ${name}, at every location. ${kind === 'stream' ? 'Subscriptions' : 'Indexes and declared types'} stay. It cannot be undone. Export the data first if you may need it again.`),
+    body: h('p', null, `This removes ${info.count === undefined ? 'all' : 'all ' + count(info.count)} ${KINDS[kind].word} of ${name}, ${reach(store.context)}. ${kind === 'stream' ? 'Subscriptions' : 'Indexes and declared types'} stay. It cannot be undone. Export the data first if you may need it again.`),
     async run(own) {
       try {
         await api.call('PUT', `/collection/${encodeURIComponent(name)}/truncate`, { timeout: 0, signal: own })
@@ -172,10 +177,14 @@ function truncate({ store, api, name, info, kind, signal, lost, kept }) {
   })
 }
 
-function dropCollection({ store, api, name, info, kind }) {
+function dropCollection(host) {
+  const { name, kind } = host
+  const store = host.store.parent ?? host.store // a drop concerns all regions
+  const { api } = store
+  const info = store.collections.get(name) ?? {}
   formDialog({
     title: `Drop ${name}`, testid: 'data-drop-dialog', action: 'Drop', danger: true, typed: name,
-    body: h('p', null, `This removes the ${kind === 'stream' ? 'stream' : 'collection'} ${name} with ${info.count === undefined ? 'all' : 'all ' + count(info.count)} ${KINDS[kind].word}, ${kind === 'stream' ? 'and its subscriptions' : 'its indexes and its declared types'}, at every location. It cannot be undone.`),
+    body: h('p', null, `This removes the ${kind === 'stream' ? 'stream' : 'collection'} ${name} with ${info.count === undefined ? 'all' : 'all ' + count(info.count)} ${KINDS[kind].word}, ${kind === 'stream' ? 'and its subscriptions' : 'its indexes and its declared types'}, ${info.placement ? 'in all regions' : 'at every location'}. It cannot be undone.`),
     async run(own) {
       await api.call('DELETE', `/collection/${encodeURIComponent(name)}`, { signal: own })
       if (store.removed?.collection === name) store.removed = null

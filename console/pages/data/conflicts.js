@@ -16,6 +16,7 @@ const PAGE = 100
 const LATEST = { pages: 20, limit: 500, kept: 500 } // the location lists the oldest first: how far is read for the latest
 
 export function conflictsView(host) {
+  if (host.info?.placement && !host.context.region) return { node: h('p', { class: 'empty' }, 'Each region has its own conflicts. Choose one above.'), close() {} }
   const life = scope(host.signal)
   let collection = host.name
   let next = ''
@@ -71,13 +72,14 @@ export function conflictsView(host) {
     return more()
   }
 
-  const pick = host.name ? null : select('data-conflicts-collection', [['', 'All collections'], ...[...host.store.collections.keys()].sort()], {
+  const global = [...host.store.collections.values()].filter(c => !c.placement).map(c => c.name)
+  const pick = host.name ? null : select('data-conflicts-collection', [['', host.store.hasPlaced ? 'All global collections' : 'All collections'], ...global.sort()], {
     label: 'Collection', onchange() { collection = pick.value; reload() },
   })
   const order = select('data-conflicts-order', [['latest', 'latest first'], ['oldest', 'oldest first']], { label: 'Order', onchange: reload })
   reload()
   return {
-    node: h('div', { class: 'col data-fill' }, h('div', { class: 'toolbar row' }, h('p', { class: 'muted grow' }, 'Writes that lost to a concurrent write, listed for a day. Nothing has to be done: the later write was kept. Open one to compare the two values, or to use the lost one.'), pick, order,
+    node: h('div', { class: 'col data-fill' }, h('div', { class: 'toolbar row' }, h('p', { class: 'muted grow' }, 'Writes that lost to a concurrent write, listed for a day. Nothing has to be done: the later write was kept. Open one to compare the two values, or to use the lost one.', pick && host.store.hasPlaced ? ' A placed collection lists its conflicts on its own page.' : null), pick, order,
       button('data-conflicts-reload', 'Refresh', reload)), note, h('div', { class: 'data-table' }, grid.node)),
     close: life.close,
   }

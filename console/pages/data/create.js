@@ -3,6 +3,7 @@ import { h, replace } from '../../app/dom.js'
 import { button, checkbox, field, formDialog, input, nameInput, select, words } from './parts.js'
 import { KINDS } from './store.js'
 import { declarationForm } from './declaring.js'
+import { placementFields } from './placement.js'
 import { promisedFields } from './promises.js'
 import { together } from './promising.js'
 import { columnNames, dryRun } from './upload.js'
@@ -41,13 +42,14 @@ export function createCollection(store, name = '', { file = null, kind: wanted =
   const series = seriesFields()
   const declared = declaredFields()
   const promised = promisedFields(store)
+  const placement = placementFields(store.context)
   const places = h('div', { class: 'col' })
   const rest = h('div', { class: 'col' }, field('Kind', kind), about, places)
 
   function show() {
     replace(about, KINDS[kind.value].text)
     if (kind.value === 'derived') return replace(places, field('Query', query, 'C8QL that only reads. Roles give rights to its rows as to those of a collection.'))
-    replace(places,
+    replace(places, placement.node,
       kind.value === 'series' ? series.node : null,
       kind.value === 'kv' ? expires.node : null,
       kind.value === 'document' || kind.value === 'edge' ? [declared.node, promised.node] : null,
@@ -61,7 +63,7 @@ export function createCollection(store, name = '', { file = null, kind: wanted =
     async run(signal) {
       const made = title.value.trim()
       const derived = kind.value === 'derived'
-      const options = derived ? {} : { isLocal: local.box.checked, allowAsync: asynchronous.box.checked }
+      const options = derived ? {} : { isLocal: local.box.checked, allowAsync: asynchronous.box.checked, placement: placement.value() }
       if (kind.value === 'kv') {
         await store.api.call('POST', `/kv/${encodeURIComponent(made)}`, { query: { expiration: expires.box.checked }, body: options, signal })
       } else {

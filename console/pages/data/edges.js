@@ -1,5 +1,6 @@
 // The edges of a document, found in all edge collections of the fabric.
 import { h, replace } from '../../app/dom.js'
+import { includes } from '../../app/regions.js'
 import { plural, visible } from '../../app/text.js'
 import { aborted, button, problem } from './parts.js'
 import { kindOf, handleLink, link } from './store.js'
@@ -10,7 +11,11 @@ const MOST = 50 // of one collection and direction
 
 /** A card that looks when it is asked to; null when there are no edge collections. */
 export function edgesOf(host, handle, signal) {
-  const names = [...host.store.collections.values()].filter(c => kindOf(c) === 'edge').map(c => c.name).sort()
+  const { region } = host.context
+  const inScope = c => !c.placement || (region && includes(c.placement, region.name))
+  const all = [...host.store.collections.values()].filter(c => kindOf(c) === 'edge')
+  const unseen = all.some(c => c.placement) ? h('p', { class: 'muted' }, `Edges that are stored in ${region ? 'other ' : ''}regions are not listed.`) : null
+  const names = all.filter(inScope).map(c => c.name).sort()
   if (names.length === 0) return null
   const body = h('div', { class: 'col' })
   async function look() {
@@ -36,5 +41,5 @@ export function edgesOf(host, handle, signal) {
   }
   replace(body, button('data-edges-look', 'Look for edges', look))
   return h('section', { class: 'card col', data: { testid: 'data-edges' } }, h('div', { class: 'row' }, h('h3', { class: 'grow' }, 'Edges'),
-    button('data-open-graph', 'Explore in Graph', () => host.context.navigate('graph', [], { edges: names.slice(0, 5).join(','), start: handle }), { kind: 'quiet' })), body)
+    button('data-open-graph', 'Explore in Graph', () => host.context.navigate('graph', [], { edges: names.slice(0, 5).join(','), start: handle }), { kind: 'quiet' })), body, unseen)
 }

@@ -4,6 +4,7 @@ import { h, replace } from '../../app/dom.js'
 import { bytes, ms, plural } from '../../app/text.js'
 import { hold } from '../../app/unload.js'
 import { button, formDialog, problem, scope } from './parts.js'
+import { reach } from './placement.js'
 import { rememberOrder } from './columnorder.js'
 import { ImportForm } from './importform.js'
 import { changedTypes, counts, previewTable, rejectedRows, warningList } from './importreport.js'
@@ -119,7 +120,7 @@ class ImportView {
   confirmOverwrite() {
     const { name } = this.host
     formDialog({ title: `Empty ${name} first`, testid: 'data-import-empty-dialog', action: 'Empty and import', danger: true, typed: name,
-      body: h('p', null, `Everything in ${name} is removed, at every location, before the rows of the file are written. It cannot be undone.`), run: async () => { this.upload() } })
+      body: h('p', null, `Everything in ${name} is removed, ${reach(this.host.context)}, before the rows of the file are written. It cannot be undone.`), run: async () => { this.upload() } })
   }
 
   async upload() {

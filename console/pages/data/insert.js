@@ -37,6 +37,12 @@ export function requireKey(text, collection, key) {
 
 const START = { document: '{\n  \n}', edge: '{\n  "_from": "collection/key",\n  "_to": "collection/key"\n}', kv: '""' }
 
+/** A new document of a collection that is placed by a field begins with the chosen region. */
+function startOf({ kind, info, context }) {
+  const by = info.placement?.by
+  return kind === 'document' && context.region && by && by !== '_key' ? JSON.stringify({ [by]: context.region.name }, null, 2) : START[kind]
+}
+
 /** A dialog for a new document, edge or entry; `from` is the text to begin with. done(key) follows. */
 export async function insertDialog(host, { from, key: given = '', done, title }) {
   const { kind, name, api } = host
@@ -54,7 +60,7 @@ export async function insertDialog(host, { from, key: given = '', done, title })
       done(kind === 'kv' ? await insertEntry(api, name, key.value.trim(), content, end?.value(), signal) : await insertDocument(api, name, key.value.trim(), content, signal))
     },
   })
-  text = await editor(place, { language: 'json', value: from ? pretty(from) : START[kind], label: 'Content', testid: 'data-insert-text' })
+  text = await editor(place, { language: 'json', value: from ? pretty(from) : startOf(host), label: 'Content', testid: 'data-insert-text' })
 }
 
 async function insertDocument(api, name, key, content, signal) {
@@ -68,8 +74,8 @@ async function insertDocument(api, name, key, content, signal) {
 async function insertEntry(api, name, key, value, end, signal) {
   if (key === '') throw Object.assign(new Error('An entry needs a key.'), { next: 'Enter one above.' })
   const body = `{"_key":${JSON.stringify(key)},"value":${value}${end === undefined ? '' : ',"expireAt":' + end}}`
-  await api.call('POST', `/document/${encodeURIComponent(name)}`, { body, signal })
-  return key
+  const { _key } = await api.call('POST', `/document/${encodeURIComponent(name)}`, { body, signal })
+  return _key
 }
 
 function withKey(text, key) {

@@ -1,5 +1,6 @@
 // The collections of the fabric, at the side of the page.
 import { h, replace } from '../../app/dom.js'
+import { placementWords } from '../../app/regions.js'
 import { count } from '../../app/text.js'
 import { aborted, button, input } from './parts.js'
 import { KINDS, kindOf, link } from './store.js'
@@ -60,6 +61,7 @@ function item(store, info, selected, counts) {
   const anchor = link(store, [info.name], h('span', { class: 'row' },
     h('span', { class: 'grow data-name' }, info.name),
     info.isLocal ? h('span', { class: 'badge', title: 'Kept at this location only' }, 'local') : null,
+    info.placement ? h('span', { class: 'badge', title: placementWords(info.placement) }, info.placement.shards ? 'sharded' : 'placed') : null,
     kind === 'document' || kind === 'stream' ? null : h('span', { class: 'badge' }, { edge: 'edges', kv: 'key-value', series: 'series', derived: 'query' }[kind]), number),
   { data: { testid: `data-collection-${info.name}` }, title: `${info.name}: ${KINDS[kind].title}`, aria: { current: selected ? 'page' : null } })
   counts.watch(anchor, info)

@@ -1,5 +1,6 @@
 // All collections of the fabric in one table: kind, count, indexes, declared types.
 import { h, replace } from '../../app/dom.js'
+import { placementWords } from '../../app/regions.js'
 import { count, plural, visible } from '../../app/text.js'
 import { empty } from '../../app/states.js'
 import { table } from '../../app/table.js'
@@ -22,7 +23,7 @@ export function overviewView(host) {
     empty: nothing,
     columns: [
       { name: 'name', title: 'Collection', width: 'minmax(9rem, 1.2fr)', cell: c => link(store, [c.name], c.name) },
-      { name: 'kind', title: 'Kind', width: 'minmax(7rem, 0.7fr)', cell: c => KINDS[kindOf(c)].title + (c.isLocal ? ', local' : '') },
+      { name: 'kind', title: 'Kind', width: `minmax(7rem, ${store.hasPlaced ? 1.6 : 0.7}fr)`, cell: c => KINDS[kindOf(c)].title + (c.isLocal ? ', local' : '') + (c.placement ? `, ${visible(placementWords(c.placement))}` : '') },
       { name: 'count', title: 'Count', width: 'minmax(5rem, 0.5fr)', align: 'right', cell: c => late(counted, c, 'count') },
       { name: 'indexes', title: 'Indexes', width: 'minmax(8rem, 1fr)', wide: true, cell: c => late(indexed, c, 'indexes') },
       { name: 'crdt', title: 'CRDT types', width: 'minmax(8rem, 1.2fr)', wide: true, cell: c => Object.entries(c.crdt ?? {}).map(([path, d]) => `${path}: ${declarationWords(d)}`).join('; ') },
@@ -32,7 +33,7 @@ export function overviewView(host) {
   /** A cell that is filled when its words have come. */
   function late(ask, c, what) {
     const node = h('span', { data: { [what]: c.name } })
-    ask(c).then(words => { node.textContent = words; node.title = words }, error => { if (!aborted(error)) { node.textContent = 'not known'; node.title = error.message } })
+    ask(c).then(words => { node.textContent = words; node.title = words }, error => { if (!aborted(error)) { node.textContent = error.code === 'outside-region' ? 'regional' : 'not known'; node.title = error.message } })
     return node
   }
 

@@ -8,6 +8,7 @@ import { Store } from './store.js'
 import { collectionList } from './list.js'
 import { collectionView } from './collection.js'
 import { homeView } from './home.js'
+import { PlacedView } from './placed.js'
 
 export const title = 'Data'
 
@@ -41,16 +42,20 @@ function switcher(store, main, list) {
   let current = null
   let name
   const drop = () => { current?.close(); current = null }
+  const open = route => {
+    drop()
+    if (!name) current = homeView(store, route)
+    else current = store.collections.get(name)?.placement ? new PlacedView(store, name, route) : collectionView(store, name, route, open)
+    replace(main, current.node)
+  }
   return {
     show(route) {
       const [collection = ''] = route.path
       beside(list.node, main, collection !== '')
       list.select(collection || null)
       if (current && name === collection) return current.changed(route)
-      drop()
       name = collection
-      current = collection ? collectionView(store, collection, route) : homeView(store, route)
-      replace(main, current.node)
+      open(route)
     },
     close: drop,
   }

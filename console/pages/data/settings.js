@@ -1,5 +1,6 @@
 // What a collection is, what can be set, and an object of the user's own.
 import { h, replace } from '../../app/dom.js'
+import { placementWords } from '../../app/regions.js'
 import { bytes, count, visible } from '../../app/text.js'
 import { editor } from '../../app/editor.js'
 import { hold } from '../../app/unload.js'
@@ -78,7 +79,7 @@ export function settingsView(host) {
 /** What a collection is and holds, as names and values. */
 function factsOf(host, info, figures, n) {
   const ts = info.timeseries
-  return [['Kind', KINDS[host.kind].title], ['Stored', info.isLocal ? `at ${host.context.location ?? 'this location'} only` : 'at every location of the fabric'], [KINDS[host.kind].title, count(n)],
+  return [['Kind', KINDS[host.kind].title], ['Stored', info.placement ? placementWords(info.placement) : info.isLocal ? `at ${host.context.location ?? 'this location'} only` : 'at every location of the fabric'], [KINDS[host.kind].title, count(n)],
     ...(info.upkeep ? upkeepFacts(info) : [['Early acknowledgement (allowAsync)', info.allowAsync ? 'allowed with waitForSync=false' : 'not allowed']]),
     host.kind === 'kv' ? ['Entries can expire', info.expiration ?? host.info.expiration ? 'yes' : 'no'] : null,
     ts ? ['Series', (ts.series ?? []).join(', ') || 'one'] : null, ts ? ['Time', `${ts.time}, shown as ${ts.timeFormat}`] : null, ts ? ['Values', ts.values.join(', ')] : null,

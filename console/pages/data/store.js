@@ -3,7 +3,7 @@
 import { visible } from '../../app/text.js'
 import { h } from '../../app/dom.js'
 import { segment } from '../../app/api.js'
-import { href } from '../../app/router.js'
+import { conceal, href } from '../../app/router.js'
 import { draftsOf } from './drafts.js'
 
 export const KINDS = {
@@ -25,12 +25,15 @@ export function kindOf(info) {
 }
 
 export class Store {
-  constructor(context) {
+  /** The view of a placed collection has a store of its own, with that of the page as its parent. */
+  constructor(context, parent = null) {
+    this.parent = parent
+    this.regions = new Map() // the chosen region of each placed collection
     this.context = context
     this.api = context.api
     this.collections = new Map()
     this.listeners = new Set()
-    this.drafts = draftsOf(context) // what was typed and not saved
+    this.drafts = parent?.drafts ?? draftsOf(context) // what was typed and not saved
     this.file = null // chosen for a collection that was just made
     this.removed = null // {collection, key, text}: what can be put back
   }
@@ -41,6 +44,8 @@ export class Store {
       this.api.call('GET', '/collection', { signal }),
       this.api.call('GET', '/kv', { signal }),
     ])
+    this.hasPlaced = all.result.some(info => info.placement)
+    if (this.hasPlaced) conceal(this.context.fabric)
     const expires = new Map(kv.result.map(k => [k.name, k.expiration]))
     const before = this.collections
     this.collections = new Map(all.result.map(info => {
@@ -86,6 +91,10 @@ export class Store {
     } catch (error) {
       this.context.toast('bad', `${error.message}. ${error.next}`)
       return
+    }
+    const { region } = this.context
+    if (region && path.length === 1) { // Back and a reload must not send a filter to another region
+      query = { ...query, region: region.name }
     }
     this.context.navigate('data', path, query, how)
   }

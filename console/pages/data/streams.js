@@ -1,9 +1,11 @@
 // The streams of the fabric in one table, and a dialog for another one.
 import { h, replace } from '../../app/dom.js'
+import { placementWords } from '../../app/regions.js'
 import { count, plural } from '../../app/text.js'
 import { empty } from '../../app/states.js'
 import { table } from '../../app/table.js'
 import { aborted, button, checkbox, field, formDialog, input, nameInput, problem, scope } from './parts.js'
+import { placementFields } from './placement.js'
 import { link } from './store.js'
 
 const POLL_MS = 3000 // milliseconds between polls of the number of messages
@@ -25,7 +27,7 @@ export function streamsView(host) {
       { name: 'name', title: 'Stream', width: 'minmax(9rem, 1.4fr)', cell: one => link(store, [one.name], one.name) },
       { name: 'count', title: 'Messages', width: 'minmax(6rem, 0.6fr)', align: 'right', cell: one => h('span', { data: { count: one.name } }, one.count === undefined ? '' : count(one.count)) },
       { name: 'retention', title: 'Kept for', width: 'minmax(5rem, 1fr)', cell: one => `${retention.get(one.name) ?? ''}${compact.has(one.name) ? ', the last of each key for ever' : ''}` },
-      { name: 'at', title: 'Stored at', width: 'minmax(8rem, 1fr)', wide: true, cell: one => (one.isLocal ? 'this location' : 'all locations') },
+      { name: 'at', title: 'Stored at', width: 'minmax(8rem, 1fr)', wide: true, cell: one => (one.placement ? placementWords(one.placement) : one.isLocal ? 'this location' : 'all locations') },
     ],
   })
   const trouble = h('div')
@@ -77,14 +79,15 @@ function createStream(store) {
   const kept = input('data-stream-retention', { placeholder: '3d', pattern: '\\s*([0-9.]+(d|h|m|s))*\\s*' })
   const last = checkbox('data-stream-compact', 'Keep the last message of each key for ever (compact)')
   const local = checkbox('data-stream-local', 'Keep it at this location only (local)')
+  const placement = placementFields(store.context)
   formDialog({
     title: 'New stream', testid: 'data-stream-dialog', action: 'Create',
     body: h('div', { class: 'col' }, field('Name', name, 'Letters, digits, _ and -, starting with a letter. It cannot be changed later.'),
-      field('Keep messages for', kept, 'For example 12h or 7d. After that, a message stays until every subscription has acknowledged it, at most for the same time again.'), last.node, local.node),
+      field('Keep messages for', kept, 'For example 12h or 7d. After that, a message stays until every subscription has acknowledged it, at most for the same time again.'), placement.node, last.node, local.node),
     async run(signal) {
       const made = name.value.trim()
       const query = { global: !local.box.checked, compact: last.box.checked, retention: kept.value.trim() || null }
-      await store.api.call('POST', `/streams/${encodeURIComponent(made)}`, { query, signal })
+      await store.api.call('POST', `/streams/${encodeURIComponent(made)}`, { query, body: placement.value() && { placement: placement.value() }, signal })
       await store.load()
       store.context.toast('good', `The stream ${made} was created`)
       store.go([made])

@@ -15,6 +15,7 @@ import { label } from './filter.js'
 import { edgeSign, filterPanel, vertexSign } from './filterpanel.js'
 import { listPanel } from './listpanel.js'
 import { manageDialog } from './manage.js'
+import { withRegions } from '../../app/regionbar.js'
 import { createMapView, placed } from './mapview.js'
 import { splitId } from './model.js'
 import { createMover } from './mover.js'
@@ -25,7 +26,9 @@ import { createView } from './view.js'
 
 export const title = 'Graph'
 
-export function mount(root, context) {
+export const mount = withRegions(mountPage, 'Choose a region to explore placed collections.')
+
+function mountPage(root, context) {
   const page = new GraphPage(root, context)
   page.open(context.route.query)
   return {

@@ -29,7 +29,7 @@ class Badge {
     const texts = this.compact ? ['', full[1], wrong > 0 ? ' !' : ''] : full
     texts.forEach((text, i) => say(this.parts[i], text))
     flag(this.node, 'planet-blamed', wrong > 0)
-    mark(this.node, 'aria-label', `${full.join('')}. Zoom to this region`)
+    mark(this.node, 'aria-label', `${full.join('')}. Zoom to this area`)
     const before = this.width
     this.width = Math.max(badgeHeight, Math.ceil(measure(texts.join(''))) + (this.compact ? 10 : 18))
     mark(this.rect, 'x', -this.width / 2)

@@ -1,5 +1,6 @@
 // Regions of the world, by which the page groups the locations of a large planet. They follow from coordinates alone,
 // because a location need not have a country; near a border a location may fall into the neighbouring region.
+// Labels call them areas. The regions of a fabric are in regionlayer.js.
 
 /** Planets with more locations than this are not a full mesh, and are grouped by region. */
 export const groupedAbove = 32

@@ -5,6 +5,7 @@
 
 import { wasAsked } from '/console/app/asked.js'
 import { h } from '/console/app/dom.js'
+import { withRegions } from '/console/app/regionbar.js'
 import { tabs } from '/console/app/tabs.js'
 import { parse, stringify } from '/console/app/json.js'
 import { editorTab } from './editortab.js'
@@ -14,7 +15,9 @@ import { workersTab } from './workers.js'
 
 export const title = 'Query'
 
-export function mount(root, context) {
+export const mount = withRegions(mountPage, 'This location runs the query, and asks the regions under their policies.')
+
+function mountPage(root, context) {
   const schema = schemaOf(context.api, context.signal)
   const editor = editorTab(context, { schema, onSaved: (worker) => go('saved', worker.name) })
   let wanted = context.route.path[1] // the query worker that an address names

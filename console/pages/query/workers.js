@@ -88,7 +88,7 @@ class Workers {
     const line = () => {
       const given = valid(binds.values())
       const missing = names.filter((n) => !Object.hasOwn(given, n) && !Object.hasOwn(worker.parameter ?? {}, n))
-      curl.textContent = curlLine({ origin: location.origin, fabric: context.fabric, name: worker.name, binds: given, missing })
+      curl.textContent = curlLine({ origin: context.api.origin || location.origin, region: context.api.scope, fabric: context.fabric, name: worker.name, binds: given, missing })
       fill.textContent = missing.length > 0 ? ` Put a value in place of ${missing.map((n) => `<${visible(n)}>`).join(', ')}.` : ''
     }
     const start = () => {

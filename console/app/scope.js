@@ -1,0 +1,19 @@
+// Which requests of the console run in a region. Definitions belong to the whole fabric, and their routes refuse the header.
+
+const aboutRows = [
+  /^\/(changes|conflicts|cursor|export|home|import|live|mesh|provenance|rights|restql\/execute)\b/,
+  /^\/query\b(?!\/functions)/,
+  /^\/collection\/[^/]+\/(count|figures|truncate)$/,
+  /^\/streams\/[^/]+\//,
+]
+
+/**
+ * Reports whether a request takes the header Selvedge-Region.
+ * @param {string} method @param {string} path @param {string} region
+ */
+export function runsInRegion(method, path, region) {
+  const [, route, , key] = path.split('/')
+  // A regional edge may lead to a global document.
+  if (route === 'document') return key === undefined || key.startsWith(encodeURIComponent(`${region}:`))
+  return aboutRows.some((pattern) => pattern.test(path)) || (method === 'GET' && route === 'index')
+}
