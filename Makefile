@@ -25,7 +25,7 @@ INSTALLED := node_modules/.package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
 .PHONY: build install dist packages packages-tools vet format lint static test test-full test-units test-planets test-models race race-units race-node race-build stress ci ci-packages
-.PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills fleet differ fuzz clean
+.PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ fuzz clean
 .DEFAULT_GOAL := build
 
 build:
@@ -218,6 +218,10 @@ sim: build
 # Kills locations while pipelines run, 20 times.
 pipeline-kills:
 	SELVEDGE_PIPELINE_KILLS=20 $(GO) test -count=1 -v -run PipelinesCountOnceThroughKills ./apptest
+
+# Kills and cuts locations while data subjects are moved and erased, for 20 rounds.
+region-faults:
+	SELVEDGE_REGION_FAULTS=20 $(GO) test -count=1 -timeout 30m -run RegionalShop ./apptest
 
 # The guide about a fleet with all its vehicles.
 fleet:
