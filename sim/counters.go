@@ -48,6 +48,22 @@ func (s *site) trade(rng random) {
 	if rng.chance(35) {
 		delta = 1 + int64(rng.below(12))
 	}
+	if !rng.chance(6) {
+		s.submit(stockChange(s, key, delta))
+		return
+	}
+	remove := fabric.NewWrite(fabric.Remove, shopName, key, value.Value{})
+	remove.IgnoreAbsent = true
+	c := stockChange(s, key, 0)
+	c.writes = []fabric.Write{remove}
+	c.prepare = func() (*fabric.Prepared, error) {
+		return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
+	}
+	s.submit(c)
+}
+
+// stockChange returns a commit that adds delta to a stock, and checks that its entry does so.
+func stockChange(s *site, key string, delta int64) *commit {
 	c := &commit{done: func(bool, clock.Stamp) {}}
 	c.prepare = func() (*fabric.Prepared, error) {
 		v := s.core.NewView(s.wall())
@@ -66,15 +82,7 @@ func (s *site) trade(rng random) {
 			s.w.fail(check.Bounds, s, "changing the stock of %s by %d changed it by %d", key, delta, got)
 		}
 	}
-	if rng.chance(6) {
-		remove := fabric.NewWrite(fabric.Remove, shopName, key, value.Value{})
-		remove.IgnoreAbsent = true
-		c.writes, delta = []fabric.Write{remove}, 0
-		c.prepare = func() (*fabric.Prepared, error) {
-			return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
-		}
-	}
-	s.submit(c)
+	return c
 }
 
 func counterDelta(e *check.Entry) (sum int64) {

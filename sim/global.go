@@ -92,7 +92,7 @@ func (w *world) planGlobal(s *site) {
 }
 
 func (k *consumerGroup) act() {
-	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
+	defer k.s.w.after(k.nextPause(), k.act)
 	if !k.s.serves() || k.s.timing.bad {
 		return
 	}

@@ -89,7 +89,7 @@ func (w *world) planPipelines(s *site) {
 }
 
 func (k *simPipeline) act() {
-	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
+	defer k.s.w.after(k.nextPause(), k.act)
 	if !k.s.serves() || k.s.timing.bad {
 		return
 	}

@@ -26,7 +26,7 @@ func sharedStream(name string) fabric.CollectionSpec {
 
 // planShared makes a location take part in all global subscriptions, unless it does already.
 func (w *world) planShared(s *site) {
-	if !w.cfg.Global || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.s == s }) {
+	if !w.cfg.runsWorkers(s) || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.s == s }) {
 		return
 	}
 	if w.cfg.Cells {

@@ -37,7 +37,9 @@ func TestEverythingGoesWrong(t *testing.T) {
 	for seed := range seeds(t) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			r, err := Run(Config{Seed: seed, Locations: locations(t)})
+			cfg := Config{Seed: seed, Locations: locations(t)}
+			cfg.Global = cfg.Large()
+			r, err := Run(cfg)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -38,6 +38,9 @@ func (w *world) surely() {
 	if w.cfg.Global && slices.Contains(w.cfg.faults(), "evict") {
 		until(func() bool { return w.count.LastSteps > 0 }, w.lastStep)
 	}
+	if w.cfg.Large() && !w.cfg.Merging {
+		until(func() bool { return w.count.RightsGiven > 0 }, func(rng *random) { demandEscrow(rng, w.writable()) })
+	}
 }
 
 // conflicts is how many were found so far.

@@ -37,10 +37,10 @@ type Work struct {
 	Lapsed      uint64 `json:"lapsed" sim:"rare"`    // expired documents that the location removed which publishes that
 	Handled     uint64 `json:"handled" sim:"rare"`   // messages, by workers
 	Recalled    uint64 `json:"recalled" sim:"rare"`  // parked messages that were handled
-	Shared      uint64 `json:"shared" sim:"rare"`    // messages of the subscription that all locations share
-	Claimed     uint64 `json:"claimed" sim:"rare"`   // slices of it, by locations that handle them from then on
+	Shared      uint64 `json:"shared" sim:"large"`   // messages of the subscription that all locations share
+	Claimed     uint64 `json:"claimed" sim:"large"`  // slices of it, by locations that handle them from then on
 	Cells       uint64 `json:"cells" sim:"rare"`     // written to state tables
-	Summed      uint64 `json:"summed" sim:"rare"`    // messages, by pipelines
+	Summed      uint64 `json:"summed" sim:"large"`   // messages, by pipelines
 	Converted   uint64 `json:"converted" sim:"rare"` // records of pipelines, to cells
 	Late        uint64 `json:"late" sim:"rare"`      // messages that came when the window of a pipeline was closed
 }
@@ -159,6 +159,7 @@ func (c Counters) missing(cfg *Config) []string {
 	}
 	full := len(asked) == len(cfg.knownFaults())+1 && cfg.Duration.Microseconds() >= longRun
 	asked["long"], asked["takeover"], asked["move"] = full, cfg.Takeovers, cfg.Moves
+	asked["large"] = cfg.Large() && cfg.Global && !cfg.Cells
 	if !full || cfg.Regions {
 		asked = map[string]bool{"regions": full}
 	}

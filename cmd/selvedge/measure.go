@@ -140,7 +140,7 @@ func (a *app) benchReportCommand() *cobra.Command {
 			return os.WriteFile(args[1], out, 0o644)
 		},
 	}
-	c.Flags().StringVar(&part, "part", "", "compute for the tables of functions and pipelines, import for those of imports, mqtt for those of MQTT, streaming for those of state at size, planet for those of many locations; without it all others")
+	c.Flags().StringVar(&part, "part", "", "compute for the tables of functions and pipelines, import for those of imports, mqtt for those of MQTT, streaming for those of state at size, planet for those of many locations, regions for those of regions; without it all others")
 	return c
 }
 
@@ -159,6 +159,9 @@ func (a *app) simCommand() *cobra.Command {
 			"  selvedge sim --faults loss,cut,crash --commits-per-second 5",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("workers") {
+				cfg.Global = cfg.Large()
+			}
 			switch {
 			case seeds < 1 || seeds > maxSeeds:
 				return usageError{fmt.Errorf("--seeds %d: want 1 to %d", seeds, maxSeeds)}
@@ -186,7 +189,7 @@ func (a *app) simCommand() *cobra.Command {
 	f.BoolVar(&trace, "trace", false, "print every event")
 	f.BoolVar(&cfg.Takeovers, "takeovers", false, "also restart locations on another of their machines")
 	f.BoolVar(&cfg.Moves, "moves", false, "also move the fabric between the machines of a location")
-	f.BoolVar(&cfg.Global, "workers", false, "run functions and pipelines at all locations")
+	f.BoolVar(&cfg.Global, "workers", false, "run functions and pipelines at all locations; above 32 locations at five of them, and by default")
 	f.BoolVar(&cfg.Regions, "regions", false, "run three regions at five locations: definitions, moves and erasures of data subjects")
 	for _, other := range []string{"locations", "sparse", "events", "commits-per-second", "takeovers", "moves", "workers"} {
 		c.MarkFlagsMutuallyExclusive("regions", other)
