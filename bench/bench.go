@@ -77,7 +77,7 @@ type Workload struct {
 
 // Workloads lists all of them.
 func Workloads() []Workload {
-	return []Workload{
+	return append([]Workload{
 		{"insert", "durable inserts of 600-byte documents with one index, in process", "--duration 30s --writers 64", insertInProcess},
 		{"kv-set", "durable key-value sets of 100-byte values, in process", "--duration 30s --writers 64", setInProcess},
 		{"read", "point reads of hot documents, in process", "--documents 100000 --writers 16", readInProcess},
@@ -118,7 +118,7 @@ func Workloads() []Workload {
 		{"bootstrap", "speed at which a new location copies a fabric while others write", "--documents 1000000 --rate 500", bootstrap},
 		{"born", "time from the start of a new location to its first read and write of a fabric", "--documents 1790000", born},
 		{"count", "documents found in a data folder after a restart", "--data ./bench-data", countDocuments},
-	}
+	}, regionWorkloads()...)
 }
 
 // cpu is the processor time that this process took, in seconds.

@@ -19,6 +19,7 @@ import (
 // planet is several locations in this process; the first one is where the workloads write.
 type planet struct {
 	services []*api.Service
+	nodes    []*node.Node // of startPlanet
 	names    []string
 	oneWay   map[string]float64 // ms from the first location, by name
 	stop     []func(context.Context) error
@@ -53,7 +54,7 @@ func (p *planet) serve(o Options, dir string) error {
 			return err
 		}
 		p.services, p.names = append(p.services, n.Service()), append(p.names, memberName(i))
-		p.stop = append(p.stop, n.Close)
+		p.stop, p.nodes = append(p.stop, n.Close), append(p.nodes, n)
 	}
 	return nil
 }
@@ -90,7 +91,7 @@ func (p *planet) dev(o Options, dir string) error {
 	if err != nil {
 		return err
 	}
-	p.stop = append(p.stop, d.Close)
+	p.stop, p.nodes = append(p.stop, d.Close), d.Nodes()
 	for _, n := range d.Nodes() {
 		p.services = append(p.services, n.Service())
 	}

@@ -30,6 +30,8 @@ func partOf(name string) (part, error) {
 		return part{"<!-- figures: written by bench/compute.sh -->", "<!-- end of figures of functions and pipelines -->", []table{{rows: computeRows()}}}, nil
 	case "planet":
 		return part{"<!-- figures: written by bench/planet.sh -->", "<!-- end of figures of many locations -->", []table{{rows: planetRows()}}}, nil
+	case "regions":
+		return part{"<!-- figures: written by bench/regions.sh -->", "<!-- end of figures of regions -->", []table{{rows: regionRows()}}}, nil
 	case "import":
 		return part{"<!-- figures: written by bench/import.sh -->", "<!-- end of figures of imports -->", []table{{rows: importRows()}}}, nil
 	case "streaming":
@@ -37,7 +39,7 @@ func partOf(name string) (part, error) {
 	case "mqtt":
 		return part{"<!-- figures: written by bench/mqtt.sh -->", "<!-- end of figures of MQTT -->", []table{{rows: mqttRows()}}}, nil
 	}
-	return part{}, fmt.Errorf("the part %q: want compute, import, mqtt, planet, streaming, or none for all others", name)
+	return part{}, fmt.Errorf("the part %q: want compute, import, mqtt, planet, regions, streaming, or none for all others", name)
 }
 
 // row is one published figure. A floor of 0 means half of the target, or twice the target of a limit.

@@ -1,0 +1,247 @@
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	placedOrders   = "orders" // placed by customer, in the system fabric
+	homeRegion     = "eu"
+	customers      = 10_000
+	orderStatuses  = 10
+	regionRounds   = 3 // of each side of a comparison
+	regionPoll     = 50 * time.Millisecond
+	regionsTimeout = 30 * time.Minute // for a whole workload
+)
+
+// regionRun is a planet for one workload with regions, and its figures.
+type regionRun struct {
+	*planet
+	Options
+	result Result
+}
+
+type regionMeasurement func(context.Context, *regionRun) error
+
+// withRegions returns a workload on a planet of at least so many locations.
+func withRegions(name string, locations int, measure regionMeasurement) func(Options) (Result, error) {
+	return func(o Options) (Result, error) {
+		if o.Locations < locations || o.Writers < 1 || o.Documents < 1 {
+			return Result{}, fmt.Errorf("want at least %d locations, one writer and one document", locations)
+		}
+		p, err := startPlanet(o)
+		if err != nil {
+			return Result{}, err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), regionsTimeout+4*regionRounds*(o.Warmup+o.Duration))
+		defer cancel()
+		run := &regionRun{planet: p, Options: o, result: Result{Name: name}}
+		run.result.set("locations", float64(o.Locations))
+		if err = p.awaitCollection(ctx); err == nil {
+			err = measure(ctx, run)
+		}
+		return run.result, errors.Join(err, p.close())
+	}
+}
+
+// createRegions creates regions and the placed collection, and returns a client of the first location once all members serve them.
+func (r *regionRun) createRegions(ctx context.Context, regions ...client.Region) (*client.Client, error) {
+	c, err := client.New(client.Config{URL: r.nodes[0].URL(), APIKey: rootKey, Sessionless: true})
+	if err != nil {
+		return nil, err
+	}
+	for _, spec := range regions {
+		if _, err := c.Regions().Create(ctx, spec); err != nil {
+			return nil, fmt.Errorf("creating region %s: %w", spec.Name, err)
+		}
+	}
+	if err := createOrders(ctx, c, &client.Placement{By: "customer"}); err != nil {
+		return nil, err
+	}
+	for _, spec := range regions {
+		if err := awaitCount(ctx, r.members(spec), 0); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func createOrders(ctx context.Context, c *client.Client, placement *client.Placement) error {
+	if _, err := c.CreateCollection(ctx, client.CollectionSpec{Name: placedOrders, Placement: placement}); err != nil {
+		return err
+	}
+	_, err := c.CreateIndex(ctx, placedOrders, client.Index{Name: "city", Type: "persistent", Fields: []string{"city"}})
+	return err
+}
+
+// replica is one location's copy of a collection, in a fabric or in a region of it.
+type replica struct {
+	service                    *api.Service
+	fabric, region, collection string
+}
+
+func (r *regionRun) members(spec client.Region) (list []replica) {
+	for _, name := range spec.Locations {
+		list = append(list, replica{r.services[slices.Index(r.names, name)], api.SystemFabric, spec.Name, placedOrders})
+	}
+	return list
+}
+
+func (p replica) begin(ctx context.Context) (*api.Call, error) {
+	var c api.Call
+	return &c, p.service.Begin(ctx, &c, &api.Envelope{Authorization: "apikey " + rootKey, Fabric: p.fabric, Region: p.region})
+}
+
+// order returns document i, of about 650 bytes. Outside a region it has the key that a region would give it.
+func (p replica) order(i, customer int64) []byte {
+	var buf [documentBytes + 8]byte
+	region, prefix := p.region, ""
+	if region == "" {
+		region, prefix = homeRegion, fmt.Sprintf("%s:c%d:", homeRegion, customer)
+	}
+	return fmt.Appendf(nil, `{"_key":"%s%d","customer":"%s:c%d","status":%d,%s`, prefix, i, region, customer, i%orderStatuses, document(buf[:0], i)[1:])
+}
+
+func (p replica) insert(ctx context.Context, i int64) error {
+	c, err := p.begin(ctx)
+	if err != nil {
+		return err
+	}
+	doc, err := value.Parse(p.order(i, i%customers), value.DefaultLimits)
+	if err != nil {
+		return err
+	}
+	o := api.DefaultWriteOptions()
+	_, err = p.service.Write(ctx, c, api.OpInsert, p.collection, "", doc, &o)
+	return err
+}
+
+// subjectOrders is how many documents fill gives each customer.
+const subjectOrders = 100
+
+// fill inserts the orders from one number up to another.
+func (p replica) fill(ctx context.Context, from, to int64) error {
+	const batch = 1000
+	for ; from < to; from += batch {
+		c, err := p.begin(ctx)
+		docs := make([]value.Value, min(batch, to-from))
+		for i := from; err == nil && i < min(from+batch, to); i++ {
+			docs[i-from], err = value.Parse(p.order(i, i/subjectOrders), value.DefaultLimits)
+		}
+		if err != nil {
+			return err
+		}
+		o := api.DefaultWriteOptions()
+		items, err := p.service.WriteMany(ctx, c, api.OpInsert, p.collection, docs, &o)
+		if err != nil {
+			return err
+		}
+		for _, item := range items {
+			if item.Err != nil {
+				return item.Err
+			}
+		}
+	}
+	return nil
+}
+
+func (p replica) checkCount(ctx context.Context, want int64) error {
+	c, err := p.begin(ctx)
+	if err != nil {
+		return err
+	}
+	_, got, err := p.service.Count(ctx, c, p.collection)
+	if err == nil && got != want {
+		err = fmt.Errorf("collection %s has %d documents in region %q, want %d", p.collection, got, p.region, want)
+	}
+	return err
+}
+
+// awaitCount waits until each replica has exactly so many documents.
+func awaitCount(ctx context.Context, replicas []replica, want int64) error {
+	for _, p := range replicas {
+		if err := awaitSuccess(func() error { return p.checkCount(ctx, want) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitSuccess repeats a check until it passes, and returns its last error after catchUpTimeout.
+func awaitSuccess(check func() error) error {
+	for began := time.Now(); ; time.Sleep(regionPoll) {
+		if err := check(); err == nil || time.Since(began) > catchUpTimeout {
+			return err
+		}
+	}
+}
+
+// samples are the figures of several rounds, by name.
+type samples map[string][]float64
+
+func (s samples) add(name string, v float64) { s[name] = append(s[name], v) }
+
+// report sets the median and the spread of each figure.
+func (s samples) report(r *Result) {
+	for name, list := range s {
+		slices.Sort(list)
+		r.set(name, median(list))
+		r.set(name+"_spread", list[len(list)-1]-list[0])
+	}
+}
+
+// regionWrites alternates inserts into a region and into a fabric without regions, in process and over HTTP.
+func regionWrites(ctx context.Context, r *regionRun) error {
+	const plainFabric, erased = "plain", 100
+	home := client.Region{Name: homeRegion, Locations: r.names}
+	c, err := r.createRegions(ctx, home)
+	for i := 0; err == nil && i < erased; i++ { // so that each write has to look for its subject's record
+		_, err = client.Subjects{Client: c}.Erase(ctx, fmt.Sprint(homeRegion, ":erased", i), false)
+	}
+	if err == nil {
+		err = errors.Join(c.CreateFabric(ctx, plainFabric), createOrders(ctx, c.InFabric(plainFabric), nil))
+	}
+	if err != nil {
+		return err
+	}
+	sides := map[string][]replica{"regional": r.members(home)}
+	for _, s := range r.services {
+		sides["plain"] = append(sides["plain"], replica{s, plainFabric, "", placedOrders})
+	}
+	all, written, order := samples{}, map[string]int64{}, []string{"plain", "regional"}
+	for _, transport := range []string{"", "_http"} {
+		for range regionRounds {
+			for _, side := range order {
+				p, first, round := sides[side][0], written[side], Result{}
+				remote := c.InFabric(p.fabric)
+				n, err := closedLoop(r.Options, &round, func(i int64) error {
+					if i += first; transport == "" {
+						return p.insert(ctx, i)
+					}
+					_, err := remote.Insert(ctx, placedOrders, json.RawMessage(p.order(i, i%customers)), client.WriteOptions{})
+					return err
+				})
+				if written[side] += n; err == nil {
+					err = awaitCount(ctx, sides[side], written[side])
+				}
+				if err != nil {
+					return err
+				}
+				all.add(side+transport+"_per_second", round.Figures["per_second"])
+				all.add(side+transport+"_cpu_us", round.Figures["cpu_us_per_call"])
+			}
+			slices.Reverse(order) // the store grows, which must not favour one side
+		}
+	}
+	all.report(&r.result)
+	return nil
+}

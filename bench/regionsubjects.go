@@ -1,0 +1,71 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// regionMove moves subjects from one half of the locations to the other.
+func regionMove(ctx context.Context, r *regionRun) error {
+	half := len(r.names) / 2
+	source, target := client.Region{Name: homeRegion, Locations: r.names[:half]}, client.Region{Name: "us", Locations: r.names[half:]}
+	c, err := r.createRegions(ctx, source, target)
+	if err != nil {
+		return err
+	}
+	const documents = regionRounds * subjectOrders
+	if err := r.members(source)[0].fill(ctx, 0, documents); err != nil {
+		return err
+	}
+	all := samples{}
+	for i := range regionRounds {
+		began := time.Now()
+		name, err := client.Subjects{Client: c}.Move(ctx, fmt.Sprint(homeRegion, ":c", i), target.Name)
+		if err != nil {
+			return err
+		}
+		all.add("seconds", time.Since(began).Seconds())
+		if _, err := c.Get(ctx, placedOrders, fmt.Sprint(name, ":", i*subjectOrders), &struct{}{}); err != nil {
+			return fmt.Errorf("reading a moved document: %w", err)
+		}
+	}
+	all.report(&r.result)
+	return errors.Join(awaitCount(ctx, r.members(source), 0), awaitCount(ctx, r.members(target), documents))
+}
+
+// regionReceipt erases one subject in the middle of a filled region, without waiting for the end of the history.
+func regionReceipt(ctx context.Context, r *regionRun) error {
+	home := client.Region{Name: homeRegion, Locations: r.names}
+	c, err := r.createRegions(ctx, home)
+	if err != nil {
+		return err
+	}
+	members, subjects, began := r.members(home), max(int64(r.Documents)/subjectOrders, 1), time.Now()
+	documents := subjects * subjectOrders
+	if err := members[0].fill(ctx, 0, documents); err != nil {
+		return err
+	}
+	if err := awaitCount(ctx, members, documents); err != nil {
+		return err
+	}
+	r.result.set("fill_seconds", time.Since(began).Seconds())
+	r.result.set("region_mib", float64(documents)*float64(len(members[0].order(documents/2, subjects/2)))/(1<<20))
+	began, used := time.Now(), cpu()
+	receipt, err := client.Subjects{Client: c}.AwaitErasure(ctx, fmt.Sprint(homeRegion, ":c", subjects/2), true)
+	if err != nil {
+		return err
+	}
+	r.result.set("seconds", time.Since(began).Seconds())
+	r.result.set("cpu_seconds", cpu()-used)
+	if len(receipt.Regions) != 1 || len(receipt.Regions[0].Confirmations) != len(members) {
+		return fmt.Errorf("the receipt is %+v, want %d confirmations", receipt, len(members))
+	}
+	for _, p := range members {
+		err = errors.Join(err, p.checkCount(ctx, documents-subjectOrders))
+	}
+	return err
+}
