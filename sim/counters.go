@@ -35,35 +35,26 @@ func (w *world) planShop() {
 			return
 		}
 		if list := w.writable(); len(list) > 0 {
-			pick(&rng, list).trade(rng.split())
+			pick(&rng, list).trade(randomTrade(rng.split()))
 		}
 		w.after(w.shared(&rng, 20_000, 250_000), tick)
 	}
 	w.after(500_000, tick)
 }
 
-// trade changes a stock, whether its document exists or was removed, or removes the document.
-func (s *site) trade(rng random) {
-	key, delta := fmt.Sprint("s", rng.below(3)), -1-int64(rng.below(5))
+func randomTrade(rng random) (key string, delta int64) {
+	key, delta = fmt.Sprint("s", rng.below(3)), -1-int64(rng.below(5))
 	if rng.chance(35) {
 		delta = 1 + int64(rng.below(12))
 	}
-	if !rng.chance(6) {
-		s.submit(stockChange(s, key, delta))
-		return
+	if rng.chance(6) {
+		delta = 0
 	}
-	remove := fabric.NewWrite(fabric.Remove, shopName, key, value.Value{})
-	remove.IgnoreAbsent = true
-	c := stockChange(s, key, 0)
-	c.writes = []fabric.Write{remove}
-	c.prepare = func() (*fabric.Prepared, error) {
-		return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
-	}
-	s.submit(c)
+	return key, delta
 }
 
-// stockChange returns a commit that adds delta to a stock, and checks that its entry does so.
-func stockChange(s *site, key string, delta int64) *commit {
+// trade changes a stock, whether its document exists or was removed. A delta of zero removes the document.
+func (s *site) trade(key string, delta int64) {
 	c := &commit{done: func(bool, clock.Stamp) {}}
 	c.prepare = func() (*fabric.Prepared, error) {
 		v := s.core.NewView(s.wall())
@@ -82,7 +73,15 @@ func stockChange(s *site, key string, delta int64) *commit {
 			s.w.fail(check.Bounds, s, "changing the stock of %s by %d changed it by %d", key, delta, got)
 		}
 	}
-	return c
+	if delta == 0 {
+		remove := fabric.NewWrite(fabric.Remove, shopName, key, value.Value{})
+		remove.IgnoreAbsent = true
+		c.writes = []fabric.Write{remove}
+		c.prepare = func() (*fabric.Prepared, error) {
+			return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
+		}
+	}
+	s.submit(c)
 }
 
 func counterDelta(e *check.Entry) (sum int64) {

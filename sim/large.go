@@ -45,9 +45,8 @@ func demandEscrow(rng *random, list []*site) {
 		stock, _ := r.Value.Int64()
 		return s == supplier || err != nil || stock <= 0
 	})
-	supplier.submit(stockChange(supplier, key, restock))
+	supplier.trade(key, restock)
 	if len(buyers) > 0 {
-		buyer := pick(rng, buyers)
-		buyer.submit(stockChange(buyer, key, -1))
+		pick(rng, buyers).trade(key, -1)
 	}
 }
