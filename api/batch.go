@@ -191,29 +191,29 @@ func (c *Call) step(p *Operation) (fabric.Write, error) {
 	}
 	switch p.Kind {
 	case "insert":
-		return prepare(fabric.Insert, p.Collection, p.Key, p.Document, &o)
+		return prepare(c.Fabric, fabric.Insert, p.Collection, p.Key, p.Document, &o)
 	case "update":
-		return prepare(fabric.Update, p.Collection, p.Key, p.Document, &o)
+		return prepare(c.Fabric, fabric.Update, p.Collection, p.Key, p.Document, &o)
 	case "replace":
-		return prepare(fabric.Replace, p.Collection, p.Key, p.Document, &o)
+		return prepare(c.Fabric, fabric.Replace, p.Collection, p.Key, p.Document, &o)
 	case "remove":
-		return prepare(fabric.Remove, p.Collection, p.Key, value.Null(), &o)
+		return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, value.Null(), &o)
 	case "upsert":
 		o.Overwrite = OverwriteReplace
-		return prepare(fabric.Insert, p.Collection, p.Key, p.Document, &o)
+		return prepare(c.Fabric, fabric.Insert, p.Collection, p.Key, p.Document, &o)
 	case "kvset", "kvdelete":
 		if err := c.keyValue(p.Collection); err != nil {
 			return fabric.Write{}, err
 		}
 		if p.Kind == "kvdelete" {
-			return prepare(fabric.Remove, p.Collection, p.Key, value.Null(), &o)
+			return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, value.Null(), &o)
 		}
 		doc, err := pairDocument(p.Document)
 		if err != nil {
 			return fabric.Write{}, err
 		}
 		o.Overwrite = OverwriteReplace
-		return prepare(fabric.Insert, p.Collection, p.Key, doc, &o)
+		return prepare(c.Fabric, fabric.Insert, p.Collection, p.Key, doc, &o)
 	}
 	return fabric.Write{}, Fail(BadBatch, "op %s: want insert, update, replace, remove, upsert, kvset, kvdelete, publish or ack", quote(p.Kind))
 }

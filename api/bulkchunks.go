@@ -60,7 +60,7 @@ func (b *bulkWrite) add(position int, element value.Value) error {
 	if element.Kind() != value.KindObject {
 		element = value.Null()
 	}
-	w, err := prepare(b.op.fabric(), b.collection, key, element, b.options)
+	w, err := prepare(b.call.Fabric, b.op.fabric(), b.collection, key, element, b.options)
 	if err == nil && w.Key == "" {
 		w.Fresh, err = b.call.Fabric.NewKey(b.collection)
 	}

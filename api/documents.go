@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
@@ -127,10 +128,11 @@ func content(doc value.Value) value.Value {
 }
 
 // prepare makes the fabric's write of a request's.
-func prepare(op fabric.WriteOp, collection, key string, doc value.Value, o *WriteOptions) (fabric.Write, error) {
+func prepare(f *fabric.Fabric, op fabric.WriteOp, collection, key string, doc value.Value, o *WriteOptions) (fabric.Write, error) {
 	if op != fabric.Remove && doc.Kind() != value.KindObject {
 		return fabric.Write{}, Fail(BadDocument, "want an object, not %s", doc.Kind())
 	}
+	key, doc = regional.KeysOf(f, collection).Written(key, doc, op == fabric.Insert)
 	if k, ok := doc.Get("_key"); ok && op != fabric.Remove {
 		if k.Kind() != value.KindString {
 			return fabric.Write{}, Fail(BadKey, "_key is %s, want a string", k.Kind())
@@ -197,7 +199,7 @@ func (s *Service) Write(ctx context.Context, c *Call, op Op, collection, key str
 	if err := c.checkWriteLevel(collection); err != nil {
 		return WriteReply{}, err
 	}
-	w, err := prepare(op.fabric(), collection, key, doc, o)
+	w, err := prepare(c.Fabric, op.fabric(), collection, key, doc, o)
 	if err != nil {
 		return WriteReply{}, err
 	}
@@ -275,6 +277,7 @@ func (s *Service) Read(ctx context.Context, c *Call, collection, key string) (Do
 	if err := c.open(collection); err != nil {
 		return Document{}, err
 	}
+	key = regional.KeysOf(c.Fabric, collection).Stored(key)
 	if err := s.awaitReadable(ctx, c, collection, key); err != nil {
 		return Document{}, err
 	}
@@ -354,7 +357,7 @@ func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys
 	if len(keys) > s.limits.Items {
 		return nil, nil, Fail(BadParameter, "%d keys: at most %d", len(keys), s.limits.Items)
 	}
-	if len(keys) > 0 {
+	if keys = regional.KeysOf(c.Fabric, collection).AllStored(keys); len(keys) > 0 {
 		if err := s.awaitReadable(ctx, c, collection, keys...); err != nil {
 			return nil, nil, err
 		}

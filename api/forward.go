@@ -86,6 +86,9 @@ const forwardSlack = 2 * time.Second
 // again at this location.
 func (r *Request) forward() error {
 	c := r.Call
+	if !r.router().mayRelay() {
+		return stillCopying(c, "the request may concern a region that allows no forwarding")
+	}
 	encoded, err := r.Codec.Encode()
 	if err != nil {
 		return err

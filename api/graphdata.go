@@ -104,7 +104,7 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 	if op != OpRemove && !edges || op == OpRemove && edges {
 		return s.Write(ctx, c, op, collection, key, doc, o)
 	}
-	w, err := prepare(op.fabric(), collection, key, doc, o)
+	w, err := prepare(c.Fabric, op.fabric(), collection, key, doc, o)
 	if err != nil {
 		return WriteReply{}, err
 	}

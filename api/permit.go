@@ -264,7 +264,7 @@ func filterDocument(rights *policy.Rights, doc *Document) bool {
 func (j *joined) view() rows.Transaction {
 	if j.limited == nil {
 		if j.limited = j.state; j.rights != nil {
-			j.limited = guard.Transaction(j.state, j.rights)
+			j.limited = guard.Region(j.scope.Region).Transaction(j.state, j.rights)
 		}
 	}
 	return j.limited

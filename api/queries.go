@@ -67,7 +67,7 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 	if c.level.strong {
 		out.Store = strongStore{state.store}
 	}
-	out.Store = guard.Store(out.Store, c.Rights)
+	out.Store = guard.Region(c.Fabric.Scope.Region).Store(out.Store, c.Rights)
 	if asksAttributes(r.Text) {
 		out.UserAttributes, out.KeyAttributes = s.access.QueryAttributes(c.Identity)
 	}
@@ -76,7 +76,7 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 		out.Scripts = called
 	}
 	if c.joined != nil {
-		out.Transaction = guard.Transaction(&writing{Transaction: c.joined.state}, c.Rights)
+		out.Transaction = guard.Region(c.Fabric.Scope.Region).Transaction(&writing{Transaction: c.joined.state}, c.Rights)
 	}
 	return out
 }

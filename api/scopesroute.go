@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api/lease"
@@ -160,6 +161,7 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	case class == operation.Unclassified:
 		return "", Fail(WrongScope, "%s is not available for placed collections", r.Operation.ID)
 	case class == operation.ByKey:
+		t.Key = regional.WholeKey(p, t.Key)
 		return resolver.Existing(p, t.Key)
 	case t.From != "" && p.Field() == "_from":
 		return resolver.OfValue(p, value.String(t.From))
@@ -315,6 +317,14 @@ func (s scopeRouter) needsMember(err error) bool {
 		return false
 	}
 	return errors.Is(err, errAtMember) || AsError(err).Code == RegionUnreachable
+}
+
+// mayRelay reports whether a location that still copies a fabric may pass the request on. It knows no placements yet, and the
+// location that it chooses may be an outsider.
+func (s scopeRouter) mayRelay() bool {
+	c := s.request.Call
+	return s.request.Operation.Regional == operation.InParent || parentName(c.FabricName) != c.FabricName ||
+		!slices.ContainsFunc(s.list(c), func(info regional.Info) bool { return info.Outside != region.Forward })
 }
 
 // forward runs the request at a member of its region, and writes the reply.

@@ -151,6 +151,6 @@ func (j *joined) noteRegion(collection, key string, w *fabric.Write) {
 	case w != nil:
 		j.wanted, _ = coll.Placement.Target(key, w.Document) // a malformed row names no region
 	default:
-		j.wanted, _ = region.OfKey(key)
+		j.wanted, _ = region.OfKey(regional.WholeKey(coll.Placement, key))
 	}
 }

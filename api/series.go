@@ -24,7 +24,7 @@ func (s *Service) writePoints(ctx context.Context, c *Call, to *fabric.Collectio
 	writes, from := make([]fabric.Write, 0, len(elements)), make([]int, 0, len(elements))
 	check := c.Fabric.PointCheck(to)
 	for i, element := range elements {
-		w, err := prepare(fabric.Insert, to.Name, "", element, o)
+		w, err := prepare(c.Fabric, fabric.Insert, to.Name, "", element, o)
 		if err == nil {
 			w.IfRev = ""
 			err = check(&w)

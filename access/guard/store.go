@@ -40,12 +40,13 @@ func Transaction(inner rows.Transaction, r *policy.Rights) rows.Transaction {
 	if r == nil {
 		return inner
 	}
-	return newTransaction(inner, r)
+	return newTransaction(inner, r, "")
 }
 
 type store struct {
 	inner  rows.Store
 	rights *policy.Rights
+	region Region
 }
 
 // Snapshot implements rows.Store.
@@ -63,5 +64,5 @@ func (s *store) Begin(ctx context.Context) (rows.Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newTransaction(inner, s.rights), nil
+	return newTransaction(inner, s.rights, s.region), nil
 }

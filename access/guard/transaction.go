@@ -14,12 +14,13 @@ import (
 // transaction checks reads and writes against a caller's rights.
 type transaction struct {
 	snapshot
-	inner rows.Transaction
+	inner  rows.Transaction
+	region Region
 }
 
-func newTransaction(inner rows.Transaction, r *policy.Rights) *transaction {
+func newTransaction(inner rows.Transaction, r *policy.Rights, region Region) *transaction {
 	r, err := r.Current()
-	return &transaction{snapshot: snapshot{inner: inner, rights: r, rightsErr: err}, inner: inner}
+	return &transaction{snapshot: snapshot{inner: inner, rights: r, rightsErr: err}, inner: inner, region: region}
 }
 
 // Unwrap returns the unguarded transaction.
@@ -39,7 +40,7 @@ func (t *transaction) Again(ctx context.Context) (rows.Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newTransaction(inner, t.rights), nil
+	return newTransaction(inner, t.rights, t.region), nil
 }
 
 // Write implements rows.Transaction.
@@ -104,10 +105,17 @@ func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write
 		keyField, _ := w.Document.Get("_key")
 		key = keyField.Str()
 	}
+	upsert := w.Op == rows.Overwrite || w.Op == rows.Merge
+	if w.Collection.Placement != nil && w.Collection.Series == nil && key != "" && (upsert || w.Op == rows.Insert) {
+		var err error
+		if w, err = t.region.withWholeKey(w, key); err != nil {
+			return w, err
+		}
+		key = w.Key
+	}
 	if w.Op == rows.Insert || key == "" {
 		return w, p.Change(value.Null(), withIdentity(w.Document, w.Collection, key))
 	}
-	upsert := w.Op == rows.Overwrite || w.Op == rows.Merge
 	if !upsert && !p.Right().Has(policy.Read) {
 		return w, &policy.DeniedError{Missing: policy.Read, Text: "without the right to read, documents can only be inserted"}
 	}

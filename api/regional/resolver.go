@@ -29,7 +29,7 @@ func (r Resolver) Find(name string) (Info, error) {
 
 // Existing returns the region of a stored row.
 func (r Resolver) Existing(p *region.Placement, key string) (string, error) {
-	name, err := p.RegionOfKey(key)
+	name, err := p.RegionOfKey(WholeKey(p, key))
 	if err != nil {
 		return "", errcode.Wrap(errcode.BadKey, err)
 	}

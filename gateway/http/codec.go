@@ -21,6 +21,9 @@ func (q *request) run(r *route) {
 		if err := q.refuseTransaction(); err != nil {
 			return err
 		}
+		if key := q.api.Target.Key; key != "" { // the request path may have added its shard
+			q.path.seg[r.rows.key] = key
+		}
 		if q.api.Placement != nil {
 			return r.spread(q)
 		}

@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/gateway/spread"
 	"github.com/selvedge-db/selvedge/rowfile"
 	"github.com/selvedge-db/selvedge/value"
@@ -91,6 +92,9 @@ func (s *spreadRequest) getValues() error {
 	}
 	if len(keys) == 0 {
 		return s.listValues((*api.Document).AppendServed)
+	}
+	for i, key := range keys {
+		keys[i] = regional.WholeKey(s.rows.Placement, key)
 	}
 	found, err := s.regions.ReadFound(q.ctx, s.same, textArray(keys).Items(), s.locateKey)
 	if err != nil {

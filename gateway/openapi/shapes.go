@@ -40,7 +40,7 @@ var parameterTexts = map[string]string{
 	"role": "Name of the role.", "plan": "Name of the plan.", "kind": "collection, stream or restql.", "thing": "Its name, or * for all without a level of their own.",
 	"attribute": "Name of the attribute; truncate stands for all.", "number": "The id that was given.", "global": "Of a new stream, false: at this location alone. Else it is passed over.", "full": "Lists what is out of reach as well, and collections.",
 	"field": "Name of the field; the only one that is declared when absent.", "wait": "Of a seal, true: answers when the value is final. Of messages, for how many seconds to wait until one comes.",
-	"after": "earliest, latest, a time, or the id of a message.", "subscription": "Name of the subscription.", "room": "Name of the room.", "data": "What others see of the guest, as JSON.", "retention": "How long messages are kept, as 12h or 7d.", "force": "Is passed over.", "lease": "Seconds, 30 when absent.", "seconds": "How long messages are kept, in seconds.",
+	"after": "earliest, latest, a time, or the id of a message. For documents and key-values, the key before the page.", "subscription": "Name of the subscription.", "room": "Name of the room.", "data": "What others see of the guest, as JSON.", "retention": "How long messages are kept, as 12h or 7d.", "force": "Is passed over.", "lease": "Seconds, 30 when absent.", "seconds": "How long messages are kept, in seconds.",
 	"all": "Of all fabrics of the tenant.", "ticket": "In place of the Authorization header, from createFeedTicket or createTicket.",
 }
 

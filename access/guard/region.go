@@ -1,0 +1,48 @@
+package guard
+
+import (
+	"errors"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Region guards the writes in the region of that name. It is empty for other fabrics.
+type Region string
+
+// Store is the function Store for the region.
+func (name Region) Store(inner rows.Store, r *policy.Rights) rows.Store {
+	guarded := Store(inner, r)
+	if s, ok := guarded.(*store); ok {
+		s.region = name
+	}
+	return guarded
+}
+
+// Transaction is the function Transaction for the region.
+func (name Region) Transaction(inner rows.Transaction, r *policy.Rights) rows.Transaction {
+	guarded := Transaction(inner, r)
+	if t, ok := guarded.(*transaction); ok {
+		t.region = name
+	}
+	return guarded
+}
+
+// withWholeKey gives a write that can create a placed document the key under which the fabric stores it. Otherwise the rules would be
+// checked against another document than the one that is overwritten.
+func (name Region) withWholeKey(w rows.Write, key string) (rows.Write, error) {
+	placement := w.Collection.Placement
+	whole, err := placement.Key(string(name), key, w.Document)
+	if named, ok := w.Document.Get("_key"); ok && named.Str() != key {
+		err = errors.New("the document has another _key than the write")
+	}
+	if err == nil {
+		_, err = placement.RegionOfKey(whole)
+	}
+	if err != nil {
+		return w, &fabric.Error{Code: fabric.BadDocument, Index: -1, Collection: w.Collection.Name, Message: err.Error()}
+	}
+	w.Key, w.Document = whole, w.Document.Without("_key")
+	return w, nil
+}

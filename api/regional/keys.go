@@ -1,0 +1,68 @@
+package regional
+
+import (
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// WholeKey adds the shard to a key of a collection that is sharded by _key. It returns other keys as they are. p may be nil.
+func WholeKey(p *region.Placement, key string) string {
+	if p == nil || p.ShardBy != region.KeyField {
+		return key
+	}
+	return completeKey(p, "", key, value.Null())
+}
+
+// completeKey leaves a key that cannot be completed for the fabric to refuse.
+func completeKey(p *region.Placement, here, key string, doc value.Value) string {
+	whole, err := p.Key(here, key, doc)
+	if _, bad := p.RegionOfKey(whole); err != nil || bad != nil {
+		return key
+	}
+	return whole
+}
+
+// Keys completes the keys of one collection in a region. The zero value changes none.
+type Keys struct {
+	placement *region.Placement
+	region    string
+}
+
+// KeysOf returns the Keys of a collection.
+func KeysOf(f *fabric.Fabric, collection string) Keys {
+	if f.Scope.Region != "" {
+		if coll, ok := f.Collection(collection); ok && !coll.Derived && coll.Series == nil && coll.Stream == nil {
+			return Keys{coll.Placement, f.Scope.Region}
+		}
+	}
+	return Keys{}
+}
+
+// Stored is WholeKey.
+func (k Keys) Stored(key string) string { return WholeKey(k.placement, key) }
+
+// AllStored is Stored for a list, which it does not change.
+func (k Keys) AllStored(keys []string) []string {
+	if k.placement == nil {
+		return keys
+	}
+	whole := make([]string, len(keys))
+	for i, key := range keys {
+		whole[i] = k.Stored(key)
+	}
+	return whole
+}
+
+// Written completes the key of a write and the _key of its document, so that all later steps name the same row.
+func (k Keys) Written(key string, doc value.Value, creates bool) (string, value.Value) {
+	if k.placement == nil || !creates && k.placement.ShardBy != region.KeyField {
+		return key, doc
+	}
+	if named, _ := doc.Get(region.KeyField); named.Kind() == value.KindString {
+		if whole := completeKey(k.placement, k.region, named.Str(), doc); whole != named.Str() {
+			doc = doc.With(region.KeyField, value.String(whole))
+		}
+	}
+	return completeKey(k.placement, k.region, key, doc), doc
+}
