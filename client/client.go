@@ -70,8 +70,9 @@ type Config struct {
 	// cause when it cannot connect and keeps trying, and with nil when it has
 	// connected again. It may be nil.
 	Outage func(cause error)
-	// Regional makes the client fetch the fabric's regions before its first call, so that no key or document passes through a
-	// location outside its region. Otherwise it fetches them when such a location first refuses a call.
+	// Regional makes the client fetch the fabric's regions before its first call, so that calls for documents, key-values and
+	// messages, and atomic batches, go straight to a member. Otherwise it fetches them when an outsider first refuses a call. Other
+	// calls, such as queries and imports, need InRegion to avoid outsiders.
 	Regional bool
 }
 

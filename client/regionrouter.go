@@ -111,7 +111,8 @@ func (r routedCall) memberOf(table *regionTable, name string) *Client {
 	}
 	member := *r.client
 	member.locations, member.bound = table.members[name], ""
-	if strings.HasPrefix(r.path, "/streams/") && (strings.Contains(r.path, "/subscriptions") || strings.HasSuffix(r.path, "/backlog")) {
+	acknowledges := slices.ContainsFunc(r.operations(), func(o Operation) bool { return o.Op == "ack" })
+	if acknowledges || strings.HasPrefix(r.path, "/streams/") && (strings.Contains(r.path, "/subscriptions") || strings.HasSuffix(r.path, "/backlog")) {
 		member.bound = slices.Min(member.locations.list) // a subscription and its leases may exist at one location only
 	}
 	return &member

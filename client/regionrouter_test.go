@@ -58,6 +58,9 @@ func TestCallsReachAMember(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		if _, err := first.Atomic(t.Context(), []Operation{{Op: "remove", Collection: "c", Key: "eu:ana"}}, WriteOptions{}); err != nil {
+			t.Error(err)
+		}
 		third, _ := first.At(us)
 		if _, err := third.Remove(t.Context(), "c", "eu:old", WriteOptions{}); err != nil {
 			t.Errorf("a subject that has moved: %v", err)

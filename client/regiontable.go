@@ -122,6 +122,8 @@ func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMess
 	switch {
 	case route == "regions" && key != "":
 		return path[2:3], nil
+	case k.operations() != nil:
+		return t.regionsOfBatch(k.operations()), nil
 	case p == nil:
 		return nil, nil
 	case route == "kv", route == "streams" && key == "messages":
@@ -143,6 +145,31 @@ func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMess
 		regions = append(regions, regionOfItem(p, route, item))
 	}
 	return regions, items
+}
+
+// operations returns those of an atomic batch, or nil for another call.
+func (k *call) operations() []Operation {
+	body, _ := k.body.(map[string]any)
+	operations, _ := body["operations"].([]Operation)
+	return operations
+}
+
+// regionsOfBatch returns the first region that an operation names, because a batch writes only one.
+func (t *regionTable) regionsOfBatch(operations []Operation) []string {
+	for _, o := range operations {
+		name := ""
+		if p := t.placements[o.Stream]; p != nil && o.Op == "publish" {
+			name, _ = p.RegionOfValue(value.String(o.Key))
+		} else if p := t.placements[o.Collection]; p != nil {
+			text, _ := json.Marshal(o.Document) // send reports the error
+			doc, _ := value.Parse(text, value.DefaultLimits)
+			name, _ = p.Target(o.Key, doc)
+		}
+		if name != "" {
+			return []string{name}
+		}
+	}
+	return nil
 }
 
 // regionOfItem returns the region of a key, a document or a message. The server explains what is wrong with one that has none.

@@ -28,8 +28,8 @@ export interface ConnectOptions extends Credentials, Levels {
   /** Whether live queries and change feeds use WebSockets. They do in browsers, which open few other connections to a host. */
   webSocket?: boolean
   /**
-   * Fetch the database's regions before the first call, so that no key or document passes through a location outside its region. Otherwise the
-   * client fetches them when such a location first refuses a call.
+   * Fetch the database's regions before the first call, so that calls for documents, key-values and messages, and batches, go straight to a member.
+   * Otherwise the client fetches them when an outsider first refuses a call. Other calls, such as queries, need `inRegion` to avoid outsiders.
    */
   regional?: boolean
 }

@@ -1,6 +1,6 @@
 import type { Authorization } from './credentials.js'
 import { FunctionError, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
-import { backoff, type Locations, pause } from './locations.js'
+import { backoff, Locations, pause, usable } from './locations.js'
 import { type RegionList, RegionTable, RegionTables, tableLifetimeMs } from './regions.js'
 import type { Session } from './session.js'
 
@@ -142,9 +142,15 @@ export class Core {
         const text = await member.send(call, (response) => response.text())
         return (text ? JSON.parse(text) : undefined) as T
       } catch (error) {
-        if (!outsideRegion(error) || call.held || call.anonymous || this.settings.bound) throw error
+        if (!outsideRegion(error) || call.held || this.settings.bound) throw error
         if (detours >= (call.path === asked ? 1 : maxDetours)) throw error
-        member = await this.loadRegions(call.signal).then(() => this.route(call, error.region), () => this)
+        if (call.anonymous) { // it may not list the regions
+          const urls = error.urls?.filter((url) => usable(call.at!, url))
+          if (!urls?.length) throw error
+          member = this.with({}, new Locations(urls))
+        } else {
+          member = await this.loadRegions(call.signal).then(() => this.route(call, error.region), () => this)
+        }
         if (member.locations.current === call.at) throw error
       }
     }

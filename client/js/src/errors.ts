@@ -13,6 +13,8 @@ export class SelvedgeError extends Error {
   index: number | undefined
   /** The region that a location outside it has refused to serve. */
   region: string | undefined
+  /** The addresses of the members of that region, the nearest first. */
+  urls: string[] | undefined
   /** The new name of a data subject that has moved. */
   movedTo: string | undefined
   /**
@@ -45,7 +47,7 @@ export class FunctionError<Data = unknown> extends SelvedgeError {
 
 interface Envelope {
   error?: boolean, code?: number, errorNum?: number, errorMessage?: string, message?: string, errorCode?: string, errorHelp?: string,
-  index?: number, region?: string, movedTo?: string, inDoubt?: boolean, result?: unknown, functionError?: { code?: string, data?: unknown }
+  index?: number, region?: string, urls?: string[], movedTo?: string, inDoubt?: boolean, result?: unknown, functionError?: { code?: string, data?: unknown }
 }
 
 /** refusal builds the error for an answer with a failure status. */
@@ -66,6 +68,7 @@ export function refusal(status: number, body: string | object, retryAfter: strin
   error.help = e?.errorHelp ?? ''
   error.index = e?.index
   error.region = e?.region
+  error.urls = e?.urls
   error.movedTo = e?.movedTo
   error.items = e?.result
   // A 503 has no effect unless its body says otherwise. After a timeout or an internal error, a write may still happen.

@@ -17,6 +17,8 @@ export interface Region {
 
 export interface RegionList { result: Region[], placements?: Record<string, Placement> }
 
+type Batch = { operations?: { collection?: string, stream?: string, key?: string, document?: object }[] } | undefined
+
 export const tableLifetimeMs = 60_000
 
 const sorted = (urls: string[] = []): string => String([...urls].sort())
@@ -42,10 +44,17 @@ export class RegionTable {
     }
   }
 
+  private regionsOfBatch(batch: Batch): (string | undefined)[] {
+    return (batch?.operations ?? []).flatMap(({ collection = '', stream, key, document }) => this.regionsOf(stream
+      ? { path: `/streams/${stream}/messages`, body: { key } }
+      : { path: `/document/${collection}`, body: { _key: key, ...document } })).filter(Boolean)
+  }
+
   /** regionsOf returns the region of each row that a call names. It is undefined where the server decides, as for the hash of a shard. */
   regionsOf({ path, body }: { path: string, body?: unknown }): (string | undefined)[] {
     const [, route = '', name = '', ...rest] = path.split('/').map((part) => part.replace(/%3A/gi, ':'))
     if (route === 'regions' && rest.length > 0) return [name]
+    if (path === '/batch/atomic') return this.regionsOfBatch(body as Batch)
     const placement = this.placements.get(name)
     if (!placement || !(['document', 'kv', 'why', 'home'].includes(route) || rest[0] === 'messages')) return []
     const key = rest[route === 'kv' || route === 'streams' ? 1 : 0]

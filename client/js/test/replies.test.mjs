@@ -60,10 +60,13 @@ for (const regional of [false, true]) {
     }
     const eu = await serve(t, location('eu'))
     const us = await serve(t, location('us'))
+    refusal.urls = [eu]
+    assert.deepEqual(await connect(us, { regional }).inRegion('eu').callPublic('f'), { result: ['eu'] })
     const db = connect(us, { regional })
     const items = await db.collection('c').insertMany([{ _key: 'ana', region: 'eu' }, { _key: 'bob', region: 'us' }])
     assert.deepEqual(items, [{ _key: 'eu:ana' }, { _key: 'us:bob' }])
     assert.ok(await db.collection('c').get('eu:ana'))
+    assert.ok(await db.batch([{ op: 'remove', collection: 'c', key: 'eu:ana' }]))
     assert.ok(await connect(us, { regional }).collection('c').get('eu:ana'))
     assert.ok(await connect(us, { regional }).collection('c').get('eu:old'))
     assert.deepEqual(await connect(us).inRegion('eu').query('RETURN "ana"'), ['eu'])
