@@ -52,7 +52,7 @@ func TestWriteMatrixIsComplete(t *testing.T) {
 // converged documents with the scenario. With TEST_SIZE=short, except in CI, each cell runs in only two of the eight rounds.
 func TestWriteMatrix(t *testing.T) {
 	t.Parallel()
-	m := newWriteMatrix(t)
+	m := newWriteMatrix(t, matrixCells(t), "")
 	for _, durability := range []string{"local", "2"} {
 		for _, s := range []situation{{name: "at the deciding location"}, {name: "at a stale location", remote: true},
 			{name: "cut off, at the deciding location", cut: true}, {name: "cut off, at the other location", remote: true, cut: true}} {
@@ -75,6 +75,7 @@ type writeMatrix struct {
 	all      []*matrixCell
 	cells    []*matrixCell // of the current round
 	round    int
+	region   string // of all collections and streams, or ""
 }
 
 // matrixCell is one scenario on one path. The fields from write on are those of the current round.
@@ -85,6 +86,7 @@ type matrixCell struct {
 	promise    *matrixPromise
 	scenario   *writeScenario
 	collection string
+	prefix     string // of keys
 
 	write         matrixWrite
 	round         int
@@ -159,17 +161,19 @@ func (m *writeMatrix) delegate(t *testing.T) {
 	}
 }
 
-func newWriteMatrix(t *testing.T) *writeMatrix {
+func newWriteMatrix(t *testing.T, cells []*matrixCell, region string) *writeMatrix {
 	port := testport.Take(t, 2**matrixMachines)
 	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none", "--machines", fmt.Sprint(*matrixMachines))
 	port += 2 * (*matrixMachines - 1)
-	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, all: matrixCells(t)}
+	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, all: cells, region: region}
 	if *matrixDelegated {
 		m.delegate(t)
 	}
-	m.cells = m.all
-	m.admin(t, "POST", "/collection", object{"name": "results"})
-	m.admin(t, "POST", "/collection", object{"name": "vertices"})
+	if m.cells = m.all; region != "" {
+		m.createRegion(t)
+	}
+	m.admin(t, "POST", "/collection", m.placed(object{"name": "results"}))
+	m.admin(t, "POST", "/collection", m.placed(object{"name": "vertices"}))
 	m.admin(t, "POST", "/document/vertices", object{"_key": "a"})
 	var created sync.Map
 	var definitions []object
@@ -190,19 +194,26 @@ func newWriteMatrix(t *testing.T) *writeMatrix {
 	for verb, text := range writeQueries {
 		m.admin(t, "POST", "/restql", object{"query": object{"name": verb, "value": text}})
 	}
-	m.admin(t, "POST", "/streams/writes", nil)
+	m.admin(t, "POST", "/streams/writes", m.placed(object{}))
 	m.admin(t, "PUT", "/functions/writer", object{"code": writerFunction, "stream": "writes"})
 	m.admin(t, "PUT", "/functions/action", object{"code": writerFunction, "action": true})
 	for _, c := range m.cells {
 		if c.path.worker == "pipeline" {
+			if region != "" {
+				m.admin(t, "POST", "/streams/"+c.stream(), m.placed(object{}))
+			}
 			valueType := map[bool]string{false: "LONG", true: "STRING"}[c.promise.name == "child"]
 			m.admin(t, "PUT", "/pipelines/"+c.stream(), object{"text": pipelineText(&matrixWrite{verb: c.verb, collection: c.collection, stream: c.stream()}, valueType)})
 		}
 	}
+	if region != "" {
+		m.admin(t, "POST", "/collection", object{"name": "global"})
+		m.awaitStable(t, "global") // the workers reach syd through the parent
+	}
 	until(t, "active promises", func() string {
 		for _, location := range []restClient{m.fra, m.syd} {
 			for name := range created.Range {
-				if r := location.send("GET", fmt.Sprint("/collection/", name, "/properties"), nil); !r.ok() || strings.Contains(r.body, `"pending"`) {
+				if r := location.inRegion(region).send("GET", fmt.Sprint("/collection/", name, "/properties"), nil); !r.ok() || strings.Contains(r.body, `"pending"`) {
 					return r.String()
 				}
 			}
@@ -226,15 +237,15 @@ func (c *matrixCell) stream() string {
 func (m *writeMatrix) createCollection(t *testing.T, c *matrixCell) {
 	switch c.path.model {
 	case "kv":
-		m.admin(t, "POST", "/kv/"+c.collection, nil)
+		m.admin(t, "POST", "/kv/"+c.collection, m.placed(object{}))
 		m.admin(t, "PUT", "/collection/"+c.collection+"/properties", c.promise.properties)
 	default:
 		spec := object{"name": c.collection, "type": map[string]int{"": 2, "edge": 3}[c.path.model]}
 		maps.Copy(spec, c.promise.properties)
-		m.admin(t, "POST", "/collection", spec)
+		m.admin(t, "POST", "/collection", m.placed(spec))
 	}
 	if c.promise.referenced {
-		m.admin(t, "POST", "/collection", object{"name": c.collection + "children", "invariants": object{"reference": object{"value": c.collection}}})
+		m.admin(t, "POST", "/collection", m.placed(object{"name": c.collection + "children", "invariants": object{"reference": object{"value": c.collection}}}))
 	}
 }
 
@@ -267,10 +278,12 @@ func (m *writeMatrix) eachLimited(atOnce int, step func(*matrixCell)) {
 }
 
 // converge waits until each location has what the other one has acknowledged.
-func (m *writeMatrix) converge(t *testing.T) {
+func (m *writeMatrix) converge(t *testing.T) { m.awaitStable(t, "results") }
+
+func (m *writeMatrix) awaitStable(t *testing.T, collection string) {
 	for _, location := range []restClient{m.fra, m.syd} {
 		until(t, "replication", func() string {
-			if r := location.with("Selvedge-Consistency", "stable").send("GET", "/collection/results/count", nil); !r.ok() {
+			if r := location.with("Selvedge-Consistency", "stable").send("GET", "/collection/"+collection+"/count", nil); !r.ok() {
 				return r.String()
 			}
 			return ""
@@ -285,7 +298,7 @@ func (m *writeMatrix) setLinks(t *testing.T, settings object) {
 
 // nextRound chooses the cells of the next round. A quarter of them is chosen so that each cell meets both durability levels, in different situations.
 func (m *writeMatrix) nextRound() {
-	if testsize.Short() && os.Getenv("CI") != "true" {
+	if m.region == "" && testsize.Short() && os.Getenv("CI") != "true" {
 		m.cells = slices.DeleteFunc(slices.Clone(m.all), func(c *matrixCell) bool { return (c.number+m.round+m.round/4)%4 != 0 })
 	}
 	m.round++
@@ -295,7 +308,7 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 	m.nextRound()
 	m.each(func(c *matrixCell) {
 		c.round = m.round
-		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint("r", m.round, "c", c.number), stream: c.stream(), cut: s.cut}
+		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint(c.prefix, "r", m.round, "c", c.number), stream: c.stream(), cut: s.cut, region: m.region}
 		c.write.document = c.documentOf(c.write.key, c.scenario.value)
 		if c.promise.exclusive {
 			m.store(t, c, "home", c.round) // brings the home of the collection back to fra
@@ -339,7 +352,8 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 		}
 	})
 	t.Logf("%d cells, %d with a stale copy, %d committed without their durability", len(m.cells), stale.Load(), committedUndecided.Load())
-	if s.remote && stale.Load() == 0 || s.cut && s.durability != "local" && committedUndecided.Load() == 0 {
+	// A region has so few cells that a busy machine can let all their copies catch up.
+	if s.remote && stale.Load() == 0 && (s.cut || m.region == "") || s.cut && s.durability != "local" && committedUndecided.Load() == 0 {
 		t.Error("no cell met the situation")
 	}
 }
@@ -347,6 +361,9 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 func (c *matrixCell) resolve(value any) any {
 	if n, ok := value.(uniqueValue); ok {
 		return (c.number*100+c.round)*10 + int(n)
+	}
+	if key, ok := value.(string); ok {
+		return c.prefix + key
 	}
 	return value
 }
@@ -357,7 +374,7 @@ func (c *matrixCell) documentOf(key string, value any) object {
 		document["value"] = c.resolve(value)
 	}
 	if c.path.model == "edge" {
-		document["_from"], document["_to"] = "vertices/a", "vertices/a"
+		document["_from"], document["_to"] = "vertices/"+c.prefix+"a", "vertices/"+c.prefix+"a"
 	}
 	return document
 }
@@ -454,7 +471,7 @@ func (m *writeMatrix) awaitWorker(t *testing.T, c *matrixCell, s situation) {
 		c.first = restReply{body: "the worker did not handle the message"}
 	}
 	if c.first = caughtBy(c.first); c.path.worker == "pipeline" {
-		if faults := writer.send("GET", "/streams/"+c.stream()+"-faults/messages?after=earliest", nil); strings.Contains(faults.body, c.write.key) {
+		if faults := writer.inRegion(m.region).send("GET", "/streams/"+c.stream()+"-faults/messages?after=earliest", nil); strings.Contains(faults.body, c.write.key) {
 			c.first = failedReply(1210, faults.body)
 		}
 	}
@@ -477,7 +494,7 @@ func (m *writeMatrix) awaitCommit(t *testing.T, c *matrixCell, s situation) {
 // checkNoOpenTransactions fails if a transaction that has ended still counts against the tenant's limit.
 func (m *writeMatrix) checkNoOpenTransactions(t *testing.T, s situation) {
 	writer, _ := m.locations(s)
-	if r := writer.with("Selvedge-Deadline", "1m").send("GET", "/transaction", nil); !r.ok() || strings.Contains(r.body, `"running"`) {
+	if r := writer.inRegion(m.region).with("Selvedge-Deadline", "1m").send("GET", "/transaction", nil); !r.ok() || strings.Contains(r.body, `"running"`) {
 		t.Errorf("transactions are left open: %s", r)
 	}
 }

@@ -46,6 +46,7 @@ type matrixWrite struct {
 	collection, key string
 	document        object
 	revision        string
+	region          string // for requests that name no row
 	stream          string // that the worker reads
 	transaction     string // that the first attempt has tried to commit
 	cut             bool   // the link between the locations is cut
@@ -297,7 +298,7 @@ func (w *matrixWrite) event() object {
 
 func sendCall(function string) func(restClient, *matrixWrite) restReply {
 	return func(c restClient, w *matrixWrite) restReply {
-		r := c.send("POST", "/functions/"+function+"/call", object{"value": w.event()})
+		r := c.inRegion(w.region).send("POST", "/functions/"+function+"/call", object{"value": w.event()})
 		if o := outcomeOf(r); o == violation || o == missing {
 			return restReply{body: "the function could not catch the refusal: " + strings.ReplaceAll(r.String(), `"`, "")}
 		}

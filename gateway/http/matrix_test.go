@@ -168,7 +168,11 @@ type matrix struct {
 }
 
 func newMatrix(t *testing.T) *matrix {
-	m := &matrix{world: limitedWorld(t, api.Limits{BodyBytes: 8 << 20, Transactions: api.TransactionLimits{Open: 10_000}, Jobs: api.JobLimits{Kept: 10_000}}), parties: parties()}
+	return matrixIn(limitedWorld(t, api.Limits{BodyBytes: 8 << 20, Transactions: api.TransactionLimits{Open: 10_000}, Jobs: api.JobLimits{Kept: 10_000}}), parties())
+}
+
+func matrixIn(w *world, callers []*party) *matrix {
+	m := &matrix{world: w, parties: callers}
 	m.settles.Store(true)
 	m.stock()
 	for _, p := range m.parties {
@@ -214,7 +218,7 @@ func (m *matrix) restore() {
 
 // quiet sends a request of root that may fail, past the checks of the OpenAPI document.
 func (w *world) quiet(method, path, body string, header ...string) *httptest.ResponseRecorder {
-	hr := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(body))
+	hr := httptest.NewRequest(method, "http://localhost"+w.wholeKeys(path), strings.NewReader(w.wholeKeys(body)))
 	hr.Header.Set("Authorization", "apikey "+rootKey)
 	for i := 0; i+1 < len(header); i += 2 {
 		hr.Header.Set(header[i], header[i+1])

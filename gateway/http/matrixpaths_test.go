@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -84,10 +86,10 @@ func readPaths() []readPath {
 		{operation: "listDeployments", read: sends("GET", "/functions", "")},
 		{operation: "runBatch", partial: true, read: wrapped((*matrix).batched)},
 		{operation: "takeJob", partial: true, read: wrapped((*matrix).behind)},
-		{operation: "followChanges", partial: true, read: follows("GET", "/changes?since=start", "", `"key":"last"`)},
+		{operation: "followChanges", partial: true, read: follows("GET", "/changes?since=start", "", `last"`)},
 		{operation: "followQuery", partial: true, read: follows("GET", live, "", "]")},
 		{operation: "followLongQuery", partial: true, read: follows("POST", "/live", allOrders+"}", "]")},
-		{operation: "followChangesBySocket", partial: true, read: dials("/_fabric/_system/_ws/changes?since=start", `"key":"last"`)},
+		{operation: "followChangesBySocket", partial: true, read: dials("/_fabric/_system/_ws/changes?since=start", `last"`)},
 		{operation: "followQueryBySocket", partial: true, read: dials("/_fabric/_system/_ws"+live, "]")},
 		{operation: "readBySocket", variant: "a collection", read: changesOfOrders},
 		{operation: "readMessages", streams: true, read: sends("GET", "/streams/STREAM/messages?after=earliest", "")},
@@ -217,7 +219,11 @@ func dials(path, until string) readFunc {
 		ctx, cancel := context.WithTimeout(m.t.Context(), readPatience)
 		defer cancel()
 		got := asked{path: expand(path, p, s)}
-		socket, reply, err := websocket.Dial(ctx, "ws://"+m.address+got.path, &websocket.DialOptions{HTTPHeader: http.Header{p.header[0]: {p.header[1]}}})
+		header := http.Header{}
+		for pair := range slices.Chunk(p.header, 2) {
+			header.Set(pair[0], pair[1])
+		}
+		socket, reply, err := websocket.Dial(ctx, "ws://"+m.address+got.path, &websocket.DialOptions{HTTPHeader: header})
 		if reply == nil {
 			m.t.Fatalf("%s: %v", got.path, err)
 		}
@@ -244,7 +250,7 @@ func dials(path, until string) readFunc {
 // changesOfOrders reads a collection as a stream, up to a document that every reader of orders sees.
 func changesOfOrders(m *readMatrix, p *party, s derivedStream) asked {
 	if p.root {
-		m.good(202, "PATCH", base+"/document/orders/a1", `{"text":"the last change"}`)
+		m.quiet("PATCH", base+"/document/orders/a1", `{"text":"the last change"}`) // an outsider may refuse it
 	}
 	return dials("/_ws/ws/v2/reader/persistent/demo/c8local._system/orders?messageId=earliest", "the last change")(m, p, s)
 }
@@ -263,8 +269,12 @@ func subscribes(filter string) readFunc {
 		_ = conn.SetDeadline(time.Now().Add(readPatience))
 		got, in := asked{path: expand(filter, p, s)}, bufio.NewReader(conn)
 		var out bytes.Buffer
+		user := "apikey"
+		if slices.Contains(p.header, region.Header) {
+			user = "_system.eu:apikey"
+		}
 		connect := packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Connect}, ProtocolVersion: 4, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"), Clean: true,
-			ClientIdentifier: p.name, UsernameFlag: true, Username: []byte("apikey"), PasswordFlag: true, Password: []byte(strings.TrimPrefix(p.header[1], "apikey "))}}
+			ClientIdentifier: p.name, UsernameFlag: true, Username: []byte(user), PasswordFlag: true, Password: []byte(strings.TrimPrefix(p.header[1], "apikey "))}}
 		subscribe := packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Subscribe, Qos: 1}, ProtocolVersion: 4, PacketID: 1, Filters: packets.Subscriptions{{Filter: got.path}}}
 		for _, encode := range []func(*bytes.Buffer) error{connect.ConnectEncode, subscribe.SubscribeEncode} {
 			if err := encode(&out); err != nil {

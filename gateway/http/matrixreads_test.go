@@ -94,25 +94,28 @@ type readMatrix struct {
 	service *api.Service // of the machine that runs the fabric
 	address string
 	callers int
+	scope   []string // the header that selects the region of the shop, if it has one
+	streams []derivedStream
 }
 
-func newReadMatrix(t *testing.T, w *world, service *api.Service) *readMatrix {
-	m := &readMatrix{service: service, matrix: &matrix{world: w, parties: []*party{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
+const askingPipeline = `@App:name('ask') CREATE STREAM news (text STRING);
+		CREATE SINK web WITH (type = 'http-call', sink.id = 'w', publisher.url = 'http://127.0.0.1:1/') (text STRING); INSERT INTO web SELECT text FROM news;
+		CREATE SOURCE got WITH (type = 'http-call-response', sink.id = 'w') (text STRING);
+		CREATE SINK topic WITH (type = 'kafka', bootstrap.servers = '127.0.0.1:1', topic = 't') (text STRING); INSERT INTO topic SELECT text FROM got;`
+
+func newReadMatrix(t *testing.T, w *world, service *api.Service, scope ...string) *readMatrix {
+	m := &readMatrix{scope: scope, streams: derivedStreams(), service: service, matrix: &matrix{world: w, parties: []*party{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
 	m.settles.Store(true)
 	m.stock()
 	m.address = m.listen()
 	m.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
 	m.good(201, "POST", base+"/index?collection=orders", `{"type":"persistent","fields":["owner"]}`)
-	m.good(200, "PUT", base+"/streams/orders:events/subscriptions/a", `{"attempts":1}`)
-	m.good(200, "PUT", base+"/streams/news/subscriptions/b", `{"attempts":1,"deadLetter":"dead"}`)
+	m.good(200, "PUT", base+"/streams/orders:events/subscriptions/a", `{"attempts":1}`, scope...)
+	m.good(200, "PUT", base+"/streams/news/subscriptions/b", `{"attempts":1,"deadLetter":"dead"}`, scope...)
 	m.deployPipeline("copy", `@App:late('late') CREATE SOURCE orders WITH (type = 'database') (text STRING);
 		CREATE SINK lines WITH (type = 'log') (text STRING); INSERT INTO lines SELECT text FROM orders;`)
 	m.deployPipeline("send", `CREATE STREAM news (text STRING);
 		CREATE SINK web WITH (type = 'http', publisher.url = 'http://127.0.0.1:1/', headers = 'Authorization: worksecret') (text STRING); INSERT INTO web SELECT text FROM news;`)
-	m.deployPipeline("ask", `@App:name('ask') CREATE STREAM news (text STRING);
-		CREATE SINK web WITH (type = 'http-call', sink.id = 'w', publisher.url = 'http://127.0.0.1:1/') (text STRING); INSERT INTO web SELECT text FROM news;
-		CREATE SOURCE got WITH (type = 'http-call-response', sink.id = 'w') (text STRING);
-		CREATE SINK topic WITH (type = 'kafka', bootstrap.servers = '127.0.0.1:1', topic = 't') (text STRING); INSERT INTO topic SELECT text FROM got;`)
 	m.deploy("watch", `export default function () {}`, `,"stream":"orders:events"`)
 	m.deploy("remind", `export default function (event, db) { db.timers.after(1, 1) }`, `,"hosts":["127.0.0.1"]`)
 	m.deploy("quoted", `export default () => 'worksecret'`, "")
@@ -121,13 +124,19 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service) *readMatrix {
 	m.good(202, "POST", base+"/streams/function-metrics", "")
 	retained := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "rowsecret/pinsecret", Payload: []byte("1")}}
 	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: m.fabrics["demo/_system"]}
+	if scope == nil {
+		m.deployPipeline("ask", askingPipeline)
+		m.good(200, "POST", base+"/collection", `{"name":"sentinel"}`)
+	} else {
+		root.FabricName, root.Fabric = "_system.eu", m.fabrics["demo/_system.eu"]
+		m.provision(root.Fabric)
+	}
 	if err := api.StreamsOf(service).PublishAll(t.Context(), root, []api.Publication{retained}); err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range derivedStreams() {
+	for _, s := range m.streams {
 		m.produce(s)
 	}
-	m.good(200, "POST", base+"/collection", `{"name":"sentinel"}`)
 	m.good(202, "POST", base+"/document/sentinel", `{"_key":"last"}`)
 	return m
 }
@@ -140,7 +149,7 @@ func (m *readMatrix) produce(s derivedStream) {
 		m.callers++
 		method, path, body = "PATCH", "/document/orders/rowsecret1", fmt.Sprintf(`{"turn":%d}`, m.callers)
 	}
-	if got := m.quiet(method, base+path, body); got.Code >= 300 {
+	if got := m.quiet(method, base+path, body, m.scope...); got.Code >= 300 {
 		m.t.Fatalf("%s %s: %d %s", method, path, got.Code, got.Body)
 	}
 }
@@ -170,15 +179,16 @@ type cell struct {
 	stream  derivedStream
 	secrets []string
 	ownRows bool
+	root    asked
 }
 
-// cells lets root read everything first: a path that shows root no secret would prove nothing.
-func (m *readMatrix) cells() []cell {
+// cells lets root read everything.
+func (m *readMatrix) cells(paths []readPath) []cell {
 	var out []cell
-	for _, path := range readPaths() {
+	for _, path := range paths {
 		targets := []derivedStream{{}}
 		if path.streams {
-			targets = append(derivedStreams(), derivedStream{name: "news", words: inRows + " " + inFields})
+			targets = append(slices.Clone(m.streams), derivedStream{name: "news", words: inRows + " " + inFields})
 		}
 		for _, target := range targets {
 			c := cell{name: strings.Join(strings.Fields(path.operation+" "+path.variant+" "+target.name), " "), path: path, stream: target}
@@ -188,10 +198,7 @@ func (m *readMatrix) cells() []cell {
 					c.secrets = append(c.secrets, word)
 				}
 			}
-			if len(c.secrets) == 0 {
-				m.t.Errorf("%s shows root no secret: %d %.300s", c.name, got.status, got.answer.body)
-			}
-			c.ownRows = path.partial && strings.Contains(got.answer.body, `"rows"`)
+			c.root, c.ownRows = got, path.partial && strings.Contains(got.answer.body, `"rows"`)
 			out = append(out, c)
 		}
 	}
@@ -221,9 +228,19 @@ func TestReadMatrixAtAFollower(t *testing.T) {
 }
 
 func checkReadMatrix(t *testing.T, m *readMatrix) {
-	cells := m.cells()
+	checkCells(t, m, m.cells(readPaths()))
+}
+
+// checkCells reads each cell under each restriction. A path that shows root no secret would prove nothing.
+func checkCells(t *testing.T, m *readMatrix, cells []cell, header ...string) {
+	for _, c := range cells {
+		if len(c.secrets) == 0 {
+			t.Errorf("%s shows root no secret: %d %.300s", c.name, c.root.status, c.root.answer.body)
+		}
+	}
 	for _, r := range restrictions() {
 		p := m.holder(r)
+		p.header = append(p.header, header...)
 		for _, c := range cells {
 			got := c.path.read(m, p, c.stream)
 			what := fmt.Sprintf("%s under %s (%s): %d %.300s", c.name, r.member, r.name, got.status, got.answer.body)

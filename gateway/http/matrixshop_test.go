@@ -1,6 +1,7 @@
 package http
 
 import (
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -72,7 +73,11 @@ func (m *matrix) stock() {
 		}
 	}
 	for _, g := range goods {
-		if got := m.quiet(g.method, base+g.path, g.body); got.Code >= 300 && got.Code != 409 {
+		var header []string
+		if m.keys != nil && strings.Contains(g.path, "/subscriptions/") {
+			header = inEU
+		}
+		if got := m.quiet(g.method, base+g.path, g.body, header...); got.Code >= 300 && got.Code != 409 {
 			m.t.Fatalf("%s %s: %d %s", g.method, g.path, got.Code, got.Body)
 		}
 	}

@@ -37,6 +37,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	engine "github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/predicate"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 	rowstore "github.com/selvedge-db/selvedge/rows"
@@ -48,6 +49,7 @@ import (
 
 // world is a planet of one location whose fabrics are real and in memory.
 type world struct {
+	keys     *strings.Replacer // adds a region to the keys in requests, unless it is nil
 	upkeep   atomic.Pointer[chan struct{}]
 	t        testing.TB
 	server   *Server
@@ -176,8 +178,13 @@ func (w *world) openLocked(tenant, name string) *fabric.Fabric {
 	if w.shared != nil && w.number == 1 {
 		w.shared.DB, db = d, w.shared
 	}
+	var scope fabric.Scope
+	if parentName, regionName := region.SplitFabric(name); regionName != "" {
+		parent := w.fabrics[tenant+"/"+parentName]
+		scope = fabric.Scope{Region: regionName, Parent: func() *fabric.Fabric { return parent }}
+	}
 	var opened atomic.Pointer[fabric.Fabric]
-	f, err := fabric.Open(fabric.Config{Name: name, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Compile: compileCheck}, OnDurable: func() {
+	f, err := fabric.Open(fabric.Config{Name: name, Scope: scope, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Compile: compileCheck}, OnDurable: func() {
 		if f := opened.Load(); f != nil && w.settles.Load() {
 			f.SetStable(f.Seen())
 		}
@@ -461,7 +468,7 @@ func (w *world) call(method, path, body string, header ...string) answer {
 // send is call for fuzz tests, each input of which is a test of its own.
 func (w *world) send(t testing.TB, method, path, body string, header ...string) answer {
 	t.Helper()
-	hr := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(body))
+	hr := httptest.NewRequest(method, "http://localhost"+w.wholeKeys(path), strings.NewReader(w.wholeKeys(body)))
 	hr.Header.Set("Authorization", "apikey "+rootKey)
 	for i := 0; i+1 < len(header); i += 2 {
 		hr.Header.Set(header[i], header[i+1])
@@ -567,9 +574,10 @@ func (w *world) listen() string {
 		w.t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- w.server.Serve(l) }()
+	server := w.server
+	go func() { done <- server.Serve(l) }()
 	w.t.Cleanup(func() {
-		if err := w.server.Shutdown(context.Background()); err != nil {
+		if err := server.Shutdown(context.Background()); err != nil {
 			w.t.Error(err)
 		}
 		if err := <-done; err != nil {

@@ -1,0 +1,120 @@
+package http
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// This file runs the matrices on placed collections. It takes their paths, streams and operations from the same lists, so the checks of
+// completeness cover it: a new path must work in a region, or be listed here and be refused.
+
+var inEU = []string{region.Header, "eu"}
+
+// provision creates the streams of pipelines and functions in a region, as their runners do. It leaves out those that no region has.
+func (m *readMatrix) provision(f *fabric.Fabric) {
+	ctx := m.t.Context()
+	m.good(400, "PUT", base+"/pipelines/ask", `{"text":`+value.String(askingPipeline).String()+`}`)
+	m.streams = slices.DeleteFunc(m.streams, func(s derivedStream) bool {
+		return strings.HasPrefix(s.name, "ask-") || strings.HasPrefix(s.name, "function-")
+	})
+	m.good(202, "POST", base+"/document/members", `{"_key":"last"}`) // ends the feed of the parent
+	m.good(200, "GET", base+"/collection/orders/count", "")          // copies the definitions
+	defined, err := pipelinerunner.Defined(f)
+	for _, d := range defined {
+		program, bad := pipeline.Read(d.Text)
+		if bad != nil {
+			m.t.Fatal(bad)
+		}
+		for _, s := range pipelinerunner.Targets(d.Name, program) {
+			if pipelinerunner.IsOwnStream(d.Name, s.Target) {
+				err = errors.Join(err, stream.Ensure(ctx, f, s.Target, false))
+			}
+		}
+		err = errors.Join(err, pipelinerunner.AddSources(ctx, f, d.Name, program))
+	}
+	remind, missing := function.Find(ctx, f, "remind")
+	if err := errors.Join(err, missing, trigger.Provision(ctx, m.config.Env.Clock, f, &remind),
+		stream.Ensure(ctx, f, "watch-faults", false), stream.AddSources(ctx, f, "watch-faults", "orders:events")); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// Patterns for the names of cells.
+const (
+	readsDefinitions = `saved quer|^(get|list)(Worker|Deployment|Pipeline|StreamApp)`
+	needsMember      = `^follow|BySocket|^MQTT|^pullMessages|^readMessages`
+	needsHeader      = needsMember + `|^listEdges|^runScript|^callFunction|^runQuery (transaction|-retained)|` + joinsRegions
+	joinsRegions     = `^(next|repeat)Batch` // their query has the collection in a subquery
+	takesNoHeader    = `^takeJob`
+)
+
+func TestReadMatrixInRegions(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.placeShop()
+	m := newReadMatrix(t, w.world, w.member.service, inEU...)
+	paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
+		return regexp.MustCompile(readsDefinitions).MatchString(p.operation + " " + p.variant)
+	})
+	check := func(situation, refused string, header ...string) {
+		t.Log(situation)
+		m.parties[0].header = slices.Concat(m.parties[0].header[:2], header)
+		isRefused, refusal := regexp.MustCompile(refused), regexp.MustCompile(`wrong-scope|outside-region|^refused with|not-found`)
+		checkCells(t, m, slices.DeleteFunc(m.cells(paths), func(c cell) bool {
+			if !isRefused.MatchString(c.name) {
+				return false
+			}
+			globalFeed := header == nil && strings.HasPrefix(c.name, "followChanges")
+			closedAtOnce := c.root.status == 101 && c.root.answer.body == ""
+			if slices.Contains(c.secrets, inRows) || !globalFeed && !closedAtOnce && c.root.status != 421 && !refusal.MatchString(c.root.answer.body) {
+				t.Errorf("%s is not refused: %d %.300s", c.name, c.root.status, c.root.answer.body)
+			}
+			return true
+		}), header...)
+	}
+	check("at a member, with the header", takesNoHeader, inEU...)
+	m.streams = m.streams[:1] // without the header, the others are the parent's streams of the same names
+	check("at a member, without the header", needsHeader)
+	w.server, m.service = w.outsider, w.outsider.service
+	m.address = m.listen()
+	check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, inEU...)
+	check("at an outsider, without the header", needsHeader+`|CSV`)
+	w.policies.Store("eu", region.Refuse)
+	check("at a refused outsider, with the header", `.`, inEU...)
+	check("at a refused outsider, without the header", `.`)
+}
+
+// TestMatrixOfWritesInRegions is TestMatrix for the operations that write rows. They name no region unless they must, so arrays are split.
+func TestMatrixOfWritesInRegions(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.placeShop()
+	m := matrixIn(w.world, slices.DeleteFunc(parties(), func(p *party) bool {
+		return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
+	}))
+	for _, o := range openapi.All() {
+		writes := o.Right == operation.Write || o.Right == operation.Admin && o.Transaction == operation.TxJoined
+		if !writes || !o.Data || !o.Regional.TakesRegion() || o.Regional == operation.ByPath || o.Path == "" {
+			continue
+		}
+		s := samples[o.ID]
+		if o.ID == "sayInRoom" {
+			s.header = slices.Concat(s.header, inEU)
+		}
+		m.meet(&o, &s)
+	}
+}
