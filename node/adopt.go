@@ -122,7 +122,7 @@ func (c comparison) requestEviction(ctx context.Context, reg registration) error
 		return err
 	}
 	err = cluster.ErrNoAddress
-	for _, p := range n.directoryOf(reg.ID) {
+	for _, p := range n.directoryOf(reg) {
 		_, err = n.transport.Call(ctx, p.Address, cluster.MethodEvict, body)
 		var answer *mesh.CallError
 		if err == nil || errors.As(err, &answer) && answer.Code == cluster.CodeNoMember {
@@ -150,7 +150,7 @@ func (n *Node) awaitAdopted(ctx context.Context, id string) error {
 const adoptTimeout = 30 * time.Second
 
 func (n *Node) adoptNow(ctx context.Context, l listing.Listing) error {
-	regs, err := n.registry.fabrics()
+	reg, registered, err := n.registry.fabric(l.ID)
 	if err != nil {
 		return err
 	}
@@ -158,15 +158,13 @@ func (n *Node) adoptNow(ctx context.Context, l listing.Listing) error {
 	if err != nil {
 		return err
 	}
-	reg := registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last}
-	for _, r := range regs {
-		if r.ID == l.ID {
-			reg = r
-		}
+	if !registered {
+		reg = registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last}
 	}
 	reg.Founders = l.LiveFounders()
 	if reg.Number == 0 {
-		if regs, err = n.register(nil, reg); err != nil {
+		regs, err := n.register(nil, reg)
+		if err != nil {
 			return err
 		}
 		reg = regs[0]

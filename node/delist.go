@@ -236,6 +236,13 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 				location, h.reg.Name, err, h.describeUnsent(location))
 		}
 	}
+	for _, r := range n.regions.regionsOf(h.reg.Tenant, h.reg.Name) {
+		if !joined && r.Locations[location] { // it may be gone or too old, and then never takes itself off
+			if err := n.placement().delist(ctx, r.Listing, location); err != nil {
+				return err
+			}
+		}
+	}
 	if l := n.listings()[h.reg.ID]; l.Locations[location] {
 		return n.placement().delist(ctx, l, location)
 	}

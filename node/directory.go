@@ -136,13 +136,18 @@ func (n *Node) listings() map[string]listing.Listing {
 
 // latest gives of each name the fabric that exists, or the last one that was dropped.
 func (n *Node) latest() map[fabricName]listing.Listing {
+	return resolveListings(n, func(visit func(fabric.Document, value.Value)) { n.everyOf(fabricsCollection, visit) })
+}
+
+// resolveListings picks the latest listing of each name among some documents, which must include the parents of their regions.
+func resolveListings(n *Node, each func(visit func(fabric.Document, value.Value))) map[fabricName]listing.Listing {
 	out := map[fabricName]listing.Listing{}
 	system := n.fabricByID(systemID)
 	if system == nil {
 		return out
 	}
 	everywhere, planet := everywhere(n), system.fabric.Status().Members.Remaining()
-	n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
+	each(func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev, l.Stamp = d.Rev(), d.Stamp
 		l.Resolve(planet)
@@ -367,8 +372,8 @@ func (n *Node) setSystemMetadata(ctx context.Context, tenant string, metadata va
 }
 
 // directoryOf lists the locations that a fabric should have, its anchor first.
-func (n *Node) directoryOf(id string) []mesh.Peer {
-	l, ok := n.listings()[id]
+func (n *Node) directoryOf(reg registration) []mesh.Peer {
+	l, ok := listingOf(n, named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
 	if !ok {
 		return nil
 	}

@@ -217,7 +217,7 @@ func (d *delegator) needsOwner(h *hosted) string {
 	return ""
 }
 
-// listingCache keeps the directory until the system fabric changes, because each fabric that opens or is reported on is checked against it.
+// listingCache keeps the directory until the system fabric changes, because each fabric that is reported on is checked against it.
 type listingCache struct {
 	mu       sync.Mutex
 	seen     clock.Vector

@@ -264,7 +264,7 @@ func (n *Node) joinTargets(reg registration) []string {
 		if n.fabricByID(systemID).departure.sent.Load() {
 			return nil // this location is leaving the planet, and the fabrics _system of tenants list it until it is out
 		}
-		for _, l := range n.directoryOf(reg.ID) {
+		for _, l := range n.directoryOf(reg) {
 			targets = append(targets, l.Address)
 		}
 	}
@@ -329,7 +329,7 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	if err != nil {
 		return nil, h.orGone(err)
 	}
-	l, lives := n.listings()[h.reg.ID]
+	l, lives := listingOf(n, h.reg)
 	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives || l.Locations[request.Name], Needs: needed,
 		Mesh: n.shared.plans.Mesh(), Knows: h.levelOfAll(),
 		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding}}

@@ -111,13 +111,14 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 // create opens and lists a new fabric. amend, unless nil, returns a patch that is committed together with the listing.
 func (p placement) create(ctx context.Context, l listing.Listing, amend func(self clock.Origin, old listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
-	if n.delegator != nil && n.latest()[fabricName{tenant, name}].Lives() {
+	key := fabricName{tenant, name}
+	if n.delegator != nil && latestOf(n, key)[key].Lives() {
 		return existing(name) // without recalling it
 	}
 	defer n.delegator.pin(tenant, name)()
 	n.making.Lock()
 	defer n.making.Unlock()
-	old := n.latest()[fabricName{tenant, name}]
+	old := latestOf(n, key)[key]
 	if old.Lives() || name == systemID && tenant == n.fabricByID(systemID).reg.Tenant {
 		return existing(name)
 	}
@@ -149,10 +150,14 @@ func (p placement) create(ctx context.Context, l listing.Listing, amend func(sel
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
 	if _, err := n.fabricByID(systemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()
-		return taken(name, n.latest()[fabricName{tenant, name}].Lives(), err)
+		return taken(name, latestOf(n, key)[key].Lives(), err)
 	}
 	h.founding.creating.Store(false)
-	n.nudge()
+	if l.IsRegion() { // the shards of a collection share the next poll
+		n.changed.Add(1)
+	} else {
+		n.nudge()
+	}
 	return nil
 }
 

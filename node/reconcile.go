@@ -97,7 +97,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 	n := c.node
 	here := n.cfg.Location.Name
 	c.stopAdopting()
-	settled = true
+	settled = c.preventDowngrade()
 	for id, l := range c.listings {
 		h := c.hosted[id]
 		inPlace := false

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 // These methods run on the owner of a location. Each takes a regional.Change, and replies with the vector of the system fabric.
 const (
 	methodCreateRegion = "admin.create" // at the location that the client has asked
+	methodClaimRegion  = "admin.claim"  // at the anchor of the parent
 	methodFoundRegion  = "admin.found"  // at the first member
 	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
 	methodShrinkRegion = "admin.shrink" // at a member that stays
@@ -40,6 +42,8 @@ func (c regionCall) administration() regionAdministration {
 	switch c.Method {
 	case methodCreateRegion:
 		return regionChange.create
+	case methodClaimRegion:
+		return regionChange.claim
 	case methodFoundRegion:
 		return regionChange.found
 	case methodProbeRegion:
@@ -103,7 +107,7 @@ func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings
 
 // parent returns the listing of the parent, after checking that it has all the locations.
 func (c regionChange) parent() (listing.Listing, error) {
-	parent := c.node.regions.parentIn(c.node.latest(), c.ref)
+	parent := c.node.regions.parentIn(latestOf(c.node, fabricName{c.ref.Tenant, c.ref.Fabric}), c.ref)
 	if !parent.Lives() {
 		return parent, api.Fail(api.FabricNotFound, "fabric %q was dropped", c.ref.Fabric)
 	}
@@ -130,17 +134,25 @@ func (c regionChange) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	named := c.Locations
-	if len(named) == 0 {
-		for name := range parent.Locations {
-			c.Locations = append(c.Locations, name)
-		}
+	if len(c.Locations) == 0 { // a shard, whose members join while the next ones are created
+		c.Locations = slices.Collect(maps.Keys(parent.Locations))
+		return c.ask(ctx, methodFoundRegion, c.Locations...)
 	}
-	if err := c.ask(ctx, methodFoundRegion, c.Locations...); err != nil {
+	if err := c.ask(ctx, methodClaimRegion, anchorOf(h.fabric.Status().Members)); err != nil {
 		return err
 	}
-	c.awaitJoins(ctx, named) // shards name no locations, and join while the next ones are created
+	c.awaitJoins(ctx, c.Locations)
 	return nil
+}
+
+// claim lets only one of several concurrent creations through. Their listings would merge, and rows would reach the locations of both.
+func (c regionChange) claim(ctx context.Context) error {
+	creating := &c.node.regions.creating
+	if _, taken := creating.LoadOrStore(c.ref, true); taken {
+		return regional.Exists(c.ref)
+	}
+	defer creating.Delete(c.ref)
+	return c.ask(ctx, methodFoundRegion, c.Locations...) // the founder first waits for the listings that this location has
 }
 
 // awaitJoins gives new members a moment to copy the region. Slower ones do so in the background.

@@ -97,6 +97,10 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		}
 		reasons = append(reasons, location+" "+err.Error())
 	}
+	if c.Method == methodClaimRegion {
+		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
+			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor`.")
+	}
 	return nil, api.Fail(api.RegionUnreachable, "no member of region %q answers: %s", c.Region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
 }
 

@@ -94,3 +94,23 @@ func (d *regionDirectory) checkJoin(joined named, r cluster.JoinRequest) error {
 	return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s has regions, which the version at location %s does not know: "+
 		"upgrade that location first, then it can join", joined.ref().Fabric, r.Name)}
 }
+
+// preventDowngrade marks the store once it has a fabric with regions, at outsiders too. It returns false if the caller should try again.
+func (c comparison) preventDowngrade() (done bool) {
+	n := c.node
+	for _, l := range c.listings {
+		if !l.IsRegion() || n.level < feature.Regions {
+			continue
+		}
+		if _, err := n.find(l.Tenant, refOf(l.Tenant, l.Name).Fabric); err != nil {
+			continue
+		}
+		id, _, err := n.registry.identity()
+		if err == nil && !id.Regions {
+			id.Regions = true
+			err = n.registry.setIdentity(id)
+		}
+		return err == nil
+	}
+	return true
+}

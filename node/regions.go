@@ -30,6 +30,7 @@ type regionDirectory struct {
 	cached   atomic.Pointer[regionCatalog]
 	reading  sync.Mutex // held while the catalog is rebuilt
 	handlers sync.Map   // method to regional.Handler
+	creating sync.Map   // the regional.Refs that this location, as the anchor of their parent, is creating
 	// absent is the parent of a region while this machine lacks the real one. Like a fabric that is being copied, it is not Here.
 	absent func() *fabric.Fabric
 }

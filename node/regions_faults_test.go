@@ -3,10 +3,12 @@ package node_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -27,6 +29,8 @@ func TestRegionChangesDuringACut(t *testing.T) {
 	f, doomed := p.fabric(t, "shop", client.Region{Name: "eu", Locations: []string{"fra", "lon"}}), p.fabric(t, "doomed")
 	eventually(t, "lon knows all versions", func() bool { return at(t, p.Dev, "lon", "doomed").FeatureLevel() > 0 })
 	fra, cut := p.Node("fra"), "cut"
+	f.must(fra.SetAnchor(within(t), "demo", "doomed", "lon", false))
+	doomed.settle()
 	for _, other := range []string{"fra", "nyc"} {
 		f.must(fra.SetLink(within(t), "lon", other, api.LinkChange{State: &cut}))
 		f.must(fra.SetLink(within(t), other, "lon", api.LinkChange{State: &cut}))
@@ -36,6 +40,8 @@ func TestRegionChangesDuringACut(t *testing.T) {
 	f.must(err)
 	_, err = f.directory("nyc").CallAt(within(t), "lon", f.ref("eu"), "who", nil)
 	f.wantError(err, `no member of region "eu" answers: lon cannot be reached`)
+	_, err = f.regions("lon").Create(within(t), client.Region{Name: "uk", Locations: []string{"lon"}})
+	f.wantError(err, `needs the anchor of fabric "shop"`)
 	f.want(200, "nyc", "PATCH", "/regions/eu", `{"outside":"aggregates","public":["c.a","c.b"]}`)
 	f.want(200, "lon", "PATCH", "/regions/eu", `{"outside":"forward","public":["c.b","c.c"]}`)
 	f.must(fra.DropFabric(within(t), "demo", "doomed"))
@@ -60,6 +66,9 @@ func TestRestoreKeepsRegions(t *testing.T) {
 	s.shopRequest("fra", "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
 	s.shopRequest("fra", "POST", "/collection", placedByKey)
 	s.shopRequest("fra", "POST", "/document/people", `{"_key":"eu:ana"}`)
+	eventually(t, "older versions refuse the store", func() bool {
+		return strings.Contains(node.StoredIdentity(s.nodes["fra"]), `"location":"fra (has regions: use a newer Selvedge)"`)
+	})
 	backup := s.backUp("fra")
 	s.restoreFrom(backup, "fra", true)
 	s.shopRequest("fra", "PATCH", "/document/people/eu:ana", `{"n":1}`)

@@ -48,12 +48,14 @@ func (p *parentLink) hosted() *hosted {
 	if child == nil || last != nil && last.lasts.Err() == nil {
 		return last
 	}
-	r := p.directory.catalog().regions[child.reg.ref()]
-	if r == nil || r.ID != child.reg.ID || !foundedBy(r.founders, child.fabric) {
+	name := fabricName{child.reg.Tenant, child.reg.Name}
+	latest := latestOf(p.directory.node, name) // the catalog would be rebuilt for each new shard
+	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
 		return last
 	}
-	h := p.directory.node.fabricByID(r.parent.ID)
-	if !serves(r.parentFounders, h) {
+	parent := p.directory.parentIn(latest, child.reg.ref())
+	h := p.directory.node.fabricByID(parent.ID)
+	if !serves(parent.LiveFounders(), h) {
 		return last
 	}
 	p.last.Store(h)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -51,7 +52,13 @@ type identityRecord struct {
 	Key      string `json:"key,omitempty"` // where earlier versions kept the root API key of a dev planet
 	// KnownTo names a location that has this one as a member of a planet that the store does not hold. See founderCheck.
 	KnownTo string `json:"knownTo,omitempty"`
+	// Regions says that a fabric here has had regions. It is stored as regionsMark after Location.
+	Regions bool `json:"-"`
 }
+
+// regionsMark makes versions without regions take the store for another location's, so they refuse it and print this text. They would
+// store regional rows globally. Unlike the format file, the record also reaches the other machines and every kind of backup.
+const regionsMark = " (has regions: use a newer Selvedge)"
 
 // registry is the part of the store that belongs to the location and to no fabric.
 type registry struct {
@@ -102,10 +109,28 @@ func (r registry) identity() (identityRecord, bool, error) {
 	if err := json.Unmarshal(data, &out); err != nil {
 		return out, false, fmt.Errorf("identity record: %w: %w", kv.ErrCorrupt, err)
 	}
+	out.Location, out.Regions = strings.CutSuffix(out.Location, regionsMark)
 	return out, true, nil
 }
 
-func (r registry) setIdentity(i identityRecord) error { return r.put(identityKey, i) }
+func (r registry) setIdentity(i identityRecord) error {
+	if i.Regions {
+		i.Location += regionsMark
+	}
+	return r.put(identityKey, i)
+}
+
+// fabric returns one registration.
+func (r registry) fabric(id string) (g registration, found bool, err error) {
+	data, found, err := r.db.Get(append(append([]byte(nil), fabricSpace...), id...))
+	if err != nil || !found {
+		return g, false, err
+	}
+	if err := json.Unmarshal(data, &g); err != nil {
+		return g, false, fmt.Errorf("registration %s: %w: %w", id, kv.ErrCorrupt, err)
+	}
+	return g, true, nil
+}
 
 // fabrics lists what is registered, in order of id.
 func (r registry) fabrics() ([]registration, error) { return readRegistrations(r.db) }
