@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// MaxShards bounds the shards of a collection.
-const MaxShards = 256
+// MaxShards bounds the shards of a collection. Each has its own heartbeats and upkeep, even when idle.
+const MaxShards = 64
 
 // KeyField is the placing field that stands for the key of a document, an entry or a message.
 const KeyField = "_key"

@@ -49,7 +49,7 @@ func TestKeys(t *testing.T) {
 func TestBadPlacements(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{`{}`, `[]`, `{"bye":"f"}`, `{"by":"f","here":["eu"]}`, `{"by":"f","shards":2}`, `{"by":"a.b"}`, `{"by":"_id"}`,
-		`{"shardBy":"f"}`, `{"shardBy":"f","shards":257}`, `{"here":["eu","eu"]}`, `{"here":["EU"]}`} {
+		`{"shardBy":"f"}`, `{"shardBy":"f","shards":65}`, `{"here":["eu","eu"]}`, `{"here":["EU"]}`} {
 		if _, err := ParsePlacement([]byte(text)); err == nil {
 			t.Errorf("%s is accepted", text)
 		}

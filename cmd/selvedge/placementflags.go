@@ -16,7 +16,7 @@ func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	flags.StringVar(&p.By, "place-by", "", "store each row in the region that this field names, or under its regional key; _key for a stream")
 	flags.StringSliceVar(&p.Here, "place-here", nil, "store each row in the first of these regions that has the receiving location")
 	flags.StringVar(&p.ShardBy, "shard-by", "", "spread the rows over --shards by a hash of this field")
-	flags.IntVar(&p.Shards, "shards", 0, "the number of shards, from 2 to 256; it cannot change")
+	flags.IntVar(&p.Shards, "shards", 0, "the number of shards, from 2 to 64; it cannot change")
 	c.MarkFlagsMutuallyExclusive("place-by", "place-here", "shard-by")
 	c.MarkFlagsRequiredTogether("shard-by", "shards")
 	run := c.RunE

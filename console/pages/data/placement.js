@@ -13,7 +13,7 @@ export function placementFields(context) {
   const rule = select('data-placement', RULES, { onchange: show })
   const by = input('data-placement-field', { required: true })
   const here = input('data-placement-here', { required: true })
-  const shards = input('data-placement-shards', { type: 'number', min: 2, max: 256, value: '8', required: true })
+  const shards = input('data-placement-shards', { type: 'number', min: 2, max: 64, value: '8', required: true })
   const details = h('div', { class: 'col' })
   const node = h('div', { class: 'col', hidden: true }, field('Placement', rule, 'Where each row is stored. It cannot be changed later.'), details)
 
