@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -136,39 +135,7 @@ func (n *Node) listings() map[string]listing.Listing {
 
 // latest gives of each name the fabric that exists, or the last one that was dropped.
 func (n *Node) latest() map[fabricName]listing.Listing {
-	return resolveListings(n, func(visit func(fabric.Document, value.Value)) { n.everyOf(fabricsCollection, visit) })
-}
-
-// resolveListings picks the latest listing of each name among some documents, which must include the parents of their regions.
-func resolveListings(n *Node, each func(visit func(fabric.Document, value.Value))) map[fabricName]listing.Listing {
-	out := map[fabricName]listing.Listing{}
-	system := n.fabricByID(systemID)
-	if system == nil {
-		return out
-	}
-	everywhere, planet := everywhere(n), system.fabric.Status().Members.Remaining()
-	each(func(d fabric.Document, doc value.Value) {
-		l := listing.Of(d.Key, doc)
-		l.Rev, l.Stamp = d.Rev(), d.Stamp
-		l.Resolve(planet)
-		name := fabricName{l.Tenant, l.Name}
-		if l.Name == systemID {
-			if l.Generation() == 0 {
-				return // has the metadata of the system fabric
-			}
-			l.Locations = maps.Clone(everywhere)
-		}
-		if old, ok := out[name]; !ok || listing.Newer(l, old) > 0 {
-			out[name] = l
-		}
-	})
-	for name, l := range out {
-		if l.IsRegion() {
-			l.Inherit(n.regions.parentIn(out, refOf(l.Tenant, l.Name)))
-			out[name] = l
-		}
-	}
-	return out
+	return n.regions.reader().resolve(func(visit func(fabric.Document, value.Value)) { n.everyOf(fabricsCollection, visit) })
 }
 
 // everywhere names the locations of the planet.
@@ -373,7 +340,7 @@ func (n *Node) setSystemMetadata(ctx context.Context, tenant string, metadata va
 
 // directoryOf lists the locations that a fabric should have, its anchor first.
 func (n *Node) directoryOf(reg registration) []mesh.Peer {
-	l, ok := listingOf(n, named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
+	l, ok := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
 	if !ok {
 		return nil
 	}

@@ -1,21 +1,32 @@
 package node
 
 import (
+	"maps"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// listingReader decodes listings, and completes them from the planet's members and from their parents.
+type listingReader struct {
+	system   *fabric.Fabric // nil until it is open
+	parentIn func(map[fabricName]listing.Listing, regional.Ref) listing.Listing
+}
+
+func (d *regionDirectory) reader() listingReader {
+	if system := d.node.fabricByID(systemID); system != nil {
+		return listingReader{system.fabric, d.parentIn}
+	}
+	return listingReader{}
+}
+
 // latestOf is Node.latest for one fabric and its parent. Its cost does not depend on the number of fabrics.
-func latestOf(n *Node, name fabricName) map[fabricName]listing.Listing {
-	return resolveListings(n, func(visit func(fabric.Document, value.Value)) {
-		system := n.fabricByID(systemID)
-		if system == nil {
-			return
-		}
-		v := system.fabric.View()
+func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing {
+	return r.resolve(func(visit func(fabric.Document, value.Value)) {
+		v := r.system.View()
 		defer func() { _ = v.Close() }()
 		eachGeneration(v, name, visit)
 		if ref := refOf(name.tenant, name.name); ref.Region != "" {
@@ -44,11 +55,45 @@ func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document,
 	})
 }
 
-// listingOf returns the entry that Node.listings has for one fabric.
-func listingOf(n *Node, f named) (_ listing.Listing, lives bool) {
+// find returns the entry that Node.listings has for one fabric.
+func (r listingReader) find(f named) (_ listing.Listing, lives bool) {
 	name := fabricName{f.Tenant, f.Name}
-	if l := latestOf(n, name)[name]; l.ID == f.ID && l.Lives() {
+	if l := r.latestOf(name)[name]; l.ID == f.ID && l.Lives() {
 		return l, true
 	}
 	return listing.Listing{}, false
+}
+
+// resolve picks the latest listing of each name among some documents, which must include the parents of their regions.
+func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value))) map[fabricName]listing.Listing {
+	out := map[fabricName]listing.Listing{}
+	if r.system == nil {
+		return out
+	}
+	everywhere, planet := map[string]bool{}, r.system.Status().Members.Remaining()
+	for _, m := range planet {
+		everywhere[m.Name] = true
+	}
+	each(func(d fabric.Document, doc value.Value) {
+		l := listing.Of(d.Key, doc)
+		l.Rev, l.Stamp = d.Rev(), d.Stamp
+		l.Resolve(planet)
+		name := fabricName{l.Tenant, l.Name}
+		if l.Name == systemID {
+			if l.Generation() == 0 {
+				return // has the metadata of the system fabric
+			}
+			l.Locations = maps.Clone(everywhere)
+		}
+		if old, ok := out[name]; !ok || listing.Newer(l, old) > 0 {
+			out[name] = l
+		}
+	})
+	for name, l := range out {
+		if l.IsRegion() {
+			l.Inherit(r.parentIn(out, refOf(l.Tenant, l.Name)))
+			out[name] = l
+		}
+	}
+	return out
 }

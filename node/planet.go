@@ -111,14 +111,14 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 // create opens and lists a new fabric. amend, unless nil, returns a patch that is committed together with the listing.
 func (p placement) create(ctx context.Context, l listing.Listing, amend func(self clock.Origin, old listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
-	key := fabricName{tenant, name}
-	if n.delegator != nil && latestOf(n, key)[key].Lives() {
+	key, directory := fabricName{tenant, name}, n.regions.reader()
+	if n.delegator != nil && directory.latestOf(key)[key].Lives() {
 		return existing(name) // without recalling it
 	}
 	defer n.delegator.pin(tenant, name)()
 	n.making.Lock()
 	defer n.making.Unlock()
-	old := latestOf(n, key)[key]
+	old := directory.latestOf(key)[key]
 	if old.Lives() || name == systemID && tenant == n.fabricByID(systemID).reg.Tenant {
 		return existing(name)
 	}
@@ -150,7 +150,7 @@ func (p placement) create(ctx context.Context, l listing.Listing, amend func(sel
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
 	if _, err := n.fabricByID(systemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()
-		return taken(name, latestOf(n, key)[key].Lives(), err)
+		return taken(name, directory.latestOf(key)[key].Lives(), err)
 	}
 	h.founding.creating.Store(false)
 	if l.IsRegion() { // the shards of a collection share the next poll

@@ -107,7 +107,7 @@ func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings
 
 // parent returns the listing of the parent, after checking that it has all the locations.
 func (c regionChange) parent() (listing.Listing, error) {
-	parent := c.node.regions.parentIn(latestOf(c.node, fabricName{c.ref.Tenant, c.ref.Fabric}), c.ref)
+	parent := c.node.regions.parentIn(c.node.regions.reader().latestOf(fabricName{c.ref.Tenant, c.ref.Fabric}), c.ref)
 	if !parent.Lives() {
 		return parent, api.Fail(api.FabricNotFound, "fabric %q was dropped", c.ref.Fabric)
 	}

@@ -49,7 +49,7 @@ func (p *parentLink) hosted() *hosted {
 		return last
 	}
 	name := fabricName{child.reg.Tenant, child.reg.Name}
-	latest := latestOf(p.directory.node, name) // the catalog would be rebuilt for each new shard
+	latest := p.directory.reader().latestOf(name) // the catalog would be rebuilt for each new shard
 	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
 		return last
 	}
