@@ -29,6 +29,33 @@ func TestBackfillClosesWindowsAsItGoes(t *testing.T) {
 	})
 }
 
+// TestWindowClosesInAnIdleFabric advances the watermark as replication does, which rests while the only member is idle.
+func TestWindowClosesInAnIdleFabric(t *testing.T) {
+	t.Parallel()
+	for _, placement := range []string{"", "@App:placement('one')", "@App:placement('everywhere') CREATE STREAM LOCAL out (n LONG);"} {
+		atLocation(t, func(l *location) {
+			l.deploy(`@App:language('2') ` + placement + ` CREATE STREAM s (at LONG) WITH (event.time = 'at');
+			INSERT INTO out SELECT count() AS n FROM s WINDOW TUMBLING_TIME(2 min);`)
+			l.pass(time.Second)
+			l.publish("s", `{"at": 1}`)
+			rested := 0
+			for range 125 {
+				if l.fabric.IdleAlone() {
+					rested++
+					time.Sleep(time.Second)
+					synctest.Wait()
+				} else {
+					l.pass(time.Second)
+				}
+			}
+			l.wantMessages("out", `{"n":1}`)
+			if rested < 60 {
+				l.t.Errorf("the open window let the fabric rest for only %d s", rested)
+			}
+		})
+	}
+}
+
 func TestPatternsWaitForEarlierEvents(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

@@ -41,16 +41,24 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
 		return idleInterval, err
 	}
-	if r.Fabric.Scope.Region != "" && r.processor.run.Wait() > 0 && r.Fabric.IdleAlone() {
-		r.processor.unstored = true // the watermark stands still until the next commit, and the window would stay open
-	}
+	wake := r.needsWatermark() && r.Fabric.IdleAlone() // the watermark of such a fabric stands still until its next commit
+	r.processor.unstored = r.processor.unstored || wake
 	turn, end := r.DB.Turn(ctx)
 	defer end(0)
 	more, err := r.process(ctx, turn)
 	if err != nil || more {
 		return 0, err
 	}
+	if wake {
+		return min(r.processor.wait(), time.Second), nil // that wait was computed from the old watermark
+	}
 	return r.processor.wait(), nil
+}
+
+// needsWatermark reports whether, by the wall clock, a window is due before the step after the next.
+func (r *partitionRun) needsWatermark() bool {
+	wait := r.processor.run.Wait()
+	return wait > 0 && r.processor.horizon.upto+wait <= r.Clock.WallMs()+2*idleInterval.Milliseconds()
 }
 
 // read hands the next messages to the processor.
