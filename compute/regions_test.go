@@ -130,12 +130,13 @@ func TestExportHoldsRowsAndReportsRefusals(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		o.outside = region.Aggregates
-		o.add("dropped", export.Content{}, `{}`)
+		o.add("dropped", export.Content{}, `{}`, `{}`)
 		o.add("raw", export.Content{}, `{"_key":"k","n":1}`, `{"_key":"no key"}`, `{"_key":"k","n":2}`, `{"_key":"k","n":3}`)
 		o.add("sums", export.Content{Totals: true}, `{}`)
 		o.drain()
 		o.want(o.parent, "totals", 1)
 		o.want(o.eu, reserved.Exports, 4)
+		o.want(o.eu, "dropped-faults", 2)
 		o.outside = region.Forward
 		o.drain()
 		o.want(o.parent, "totals", 2)

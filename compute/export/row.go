@@ -9,7 +9,7 @@
 //   - Each of the two commits is at a second location before the other depends on it, so evicting one location loses and repeats nothing.
 //   - The rows of one owner arrive in causal order.
 //   - The policy at the time of sending decides. A row that it forbids waits with the later rows of its owner, and never expires.
-//   - A row that its collection refuses becomes a fault in the region.
+//   - A row that its collection refuses becomes a fault in the region. So does a waiting row whose owner is dropped.
 //
 // # Shapes
 //

@@ -158,7 +158,7 @@ func (s *Sender) next(ctx context.Context) (head *fabric.Document, err error) {
 		after = owner.prefix() + "~"
 		switch _, held := s.admit(&d, s.Region()); {
 		case held != nil:
-			if err := s.discardOrphans(ctx, owner); err != nil {
+			if err := s.failOrphans(ctx, owner); err != nil {
 				return nil, err
 			}
 		case owner.prefix() > s.last.prefix():
@@ -169,29 +169,30 @@ func (s *Sender) next(ctx context.Context) (head *fabric.Document, err error) {
 	}
 }
 
-// discardOrphans removes some waiting rows of an owner that was dropped. A row can arrive before the definition of its owner,
-// so a location removes only its own rows, and those of closed incarnations.
-func (s *Sender) discardOrphans(ctx context.Context, owner Owner) error {
+// failOrphans turns some waiting rows of a dropped owner into faults. A row can arrive before the definition of its owner,
+// so a location takes only its own rows, and those of closed incarnations.
+func (s *Sender) failOrphans(ctx context.Context, owner Owner) error {
 	v := s.Fabric.View()
 	defer closeView(v)
 	if exists, err := s.Exists(owner); exists || err != nil {
 		return err
 	}
 	self, members := s.Fabric.Membership()
-	var t fabric.Transaction
+	var keys []string
+	size := 0
 	err := v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
 		if ownerOf(d.Key) != owner {
 			return false
 		}
 		if m, _ := members.ByOrigin(d.Stamp.Origin); d.Stamp.Origin == self || m.State == member.Closed {
-			t.Writes = append(t.Writes, removal(d.Key))
+			keys, size = append(keys, strings.Clone(d.Key)), size+len(d.Text)
 		}
-		return len(t.Writes) < maxBatchRows
+		return len(keys) < maxBatchRows && size < maxBatchBytes
 	})
-	if err == nil && len(t.Writes) > 0 {
-		_, err = s.Fabric.Commit(ctx, t)
+	if err != nil || len(keys) == 0 {
+		return err
 	}
-	return err
+	return s.fail(ctx, v, keys, "the row could not leave the region, and its "+owner.Kind+" was dropped")
 }
 
 // due reports whether this member should send. Any may, but the home of the cursor would move with each batch.
@@ -264,9 +265,9 @@ func (s *Sender) remove(ctx context.Context, c *Cursor) error {
 	defer closeView(v)
 	var t fabric.Transaction
 	for _, key := range c.Keys {
-		d, found, err := v.Get(reserved.Exports, key)
+		_, found, err := v.Get(reserved.Exports, key)
 		if found && c.Refused != "" {
-			t.Messages, err = s.fault(ctx, &d, c.Refused)
+			return s.fail(ctx, v, c.Keys, "the global collection refuses the row: "+string(c.Refused))
 		}
 		if err != nil {
 			return err
@@ -287,17 +288,27 @@ func removal(key string) fabric.Write {
 	return w
 }
 
-// fault returns the message that reports a refused row to its owner.
-func (s *Sender) fault(ctx context.Context, d *fabric.Document, code errcode.Code) ([]fabric.MessagesWrite, error) {
-	var r Row
-	if err := decode(d, &r); err != nil {
-		return nil, err
-	}
-	owner := ownerOf(d.Key)
+// fail moves rows of one owner from the outbox to its stream of faults.
+func (s *Sender) fail(ctx context.Context, v *fabric.View, keys []string, reason string) error {
+	owner := ownerOf(keys[0])
 	name := owner.Name + "-faults"
-	content := value.Object(value.Member{Name: owner.Kind, Value: value.String(owner.Name)}, value.Member{Name: "collection", Value: value.String(r.Target)},
-		value.Member{Name: "document", Value: value.Lazy([]byte(r.Value))}, value.Member{Name: "error", Value: value.String("the global collection refuses the row: " + string(code))})
-	m := codec.Message{Key: []byte(r.Subject), Payload: value.AppendJSON(nil, content), JSON: true}
-	batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &m)
-	return []fabric.MessagesWrite{{Stream: name, Batch: batch}}, stream.EnsureDerived(ctx, s.Fabric, name, false, r.Target)
+	var t fabric.Transaction
+	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(keys))
+	for _, key := range keys {
+		var r Row
+		d, _, err := v.Get(reserved.Exports, key)
+		if err := cmp.Or(err, decode(&d, &r)); err != nil {
+			return err
+		}
+		if err := stream.EnsureDerived(ctx, s.Fabric, name, false, r.Target); err != nil {
+			return err
+		}
+		content := value.Object(value.Member{Name: owner.Kind, Value: value.String(owner.Name)}, value.Member{Name: "collection", Value: value.String(r.Target)},
+			value.Member{Name: "document", Value: value.Lazy([]byte(r.Value))}, value.Member{Name: "error", Value: value.String(reason)})
+		batch = codec.AppendMessage(batch, &codec.Message{Key: []byte(r.Subject), Payload: value.AppendJSON(nil, content), JSON: true})
+		t.Writes = append(t.Writes, removal(key))
+	}
+	t.Messages = []fabric.MessagesWrite{{Stream: name, Batch: batch}}
+	_, err := s.Fabric.Commit(ctx, t)
+	return err
 }

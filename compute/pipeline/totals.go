@@ -8,9 +8,9 @@ import (
 )
 
 // Totals reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time, the
-// values of GROUP BY, and what is computed from those. groups lists the fields of inputs that these values come from, as "collection.field".
+// values of GROUP BY, and what is computed from those. groups lists the fields of inputs and tables that these values come from, as "collection.field".
 func (p *Program) Totals(s *Stream) (groups []string, ok bool) {
-	t := totalsProof{program: p, proven: map[*Stream]bool{}}
+	t := totalsProof{program: p, proven: map[*Stream]bool{}, traced: map[*Field]bool{}}
 	if !t.stream(s) {
 		return nil, false
 	}
@@ -21,13 +21,17 @@ func (p *Program) Totals(s *Stream) (groups []string, ok bool) {
 type totalsProof struct {
 	program *Program
 	proven  map[*Stream]bool
+	traced  map[*Field]bool
 	groups  []string
 }
 
 func (t *totalsProof) stream(s *Stream) bool {
-	if t.proven[s] {
-		return true
-	}
+	t.proven[s] = t.proven[s] || t.allWriters(s, t.query)
+	return t.proven[s]
+}
+
+// allWriters reports whether all rows of a stream come from queries that read one stream and pass a test.
+func (t *totalsProof) allWriters(s *Stream, test func(*Query) bool) bool {
 	if slices.ContainsFunc(t.program.Streams, func(other *Stream) bool { return other.Faults == s }) {
 		return false
 	}
@@ -36,38 +40,52 @@ func (t *totalsProof) stream(s *Stream) bool {
 		if q.Into != s {
 			continue
 		}
-		if written = true; !t.query(q) {
+		if written = true; q.Pattern != nil || q.StreamJoin != nil || q.Each != nil || len(q.Parts) > 0 || !test(q) {
 			return false
 		}
 	}
-	t.proven[s] = written
 	return written
 }
 
-func (t *totalsProof) query(q *Query) bool {
-	if q.Pattern != nil || q.StreamJoin != nil || q.Each != nil || len(q.Parts) > 0 {
-		return false
-	}
-	from := q.From
+// streamBeforeJoin returns the stream that a query reads.
+func streamBeforeJoin(q *Query) *Stream {
 	if q.Join != nil {
-		from = q.Join.Stream
+		return q.Join.Stream
 	}
-	if (q.Join == nil || q.Join.Table == nil) && t.stream(from) {
+	return q.From
+}
+
+// trace adds to groups the stored fields from which an expression over q.From is computed. It reports whether it has found them all.
+func (t *totalsProof) trace(q *Query, e ast.Expr) bool {
+	from := streamBeforeJoin(q)
+	return usesOnly(e, func(v *ast.Variable) bool {
+		switch i := slices.Index(q.From.Row, v); {
+		case i < 0 || i >= len(q.From.Fields):
+			return false
+		case i >= len(from.Fields):
+			t.groups = append(t.groups, q.Join.Table.Target+"."+q.From.Fields[i].Name)
+		case from.Input:
+			t.groups = append(t.groups, cmp.Or(from.ChangesOf, from.Target)+"."+from.Fields[i].Name)
+		default:
+			field := &from.Fields[i]
+			t.traced[field] = t.traced[field] || t.allWriters(from, func(writer *Query) bool {
+				return writer.Window == nil && i < len(writer.Select) && t.trace(writer, writer.Select[i].Expr)
+			})
+			return t.traced[field]
+		}
+		return true
+	})
+}
+
+func (t *totalsProof) query(q *Query) bool {
+	if (q.Join == nil || q.Join.Table == nil) && t.stream(streamBeforeJoin(q)) {
 		return true
 	}
 	w := q.Window
 	if w == nil || w.Kind != Tumbling && w.Kind != Hopping {
-		return false
-	} // other windows emit for single events, or show their times
-	isField := func(v *ast.Variable) bool {
-		i := slices.Index(q.From.Row, v)
-		if !from.Input || i < 0 || i >= len(from.Fields) {
-			return false
-		}
-		t.groups = append(t.groups, cmp.Or(from.ChangesOf, from.Target)+"."+from.Fields[i].Name)
-		return true
+		return false // other windows emit for single events, or show their times
 	}
-	return !slices.ContainsFunc(w.Keys, func(key ast.Expr) bool { return !usesOnly(key, isField) }) &&
+	return !slices.ContainsFunc(w.Keys, func(key ast.Expr) bool { return !t.trace(q, key) }) &&
 		!slices.ContainsFunc(q.Select, func(c Column) bool { return !usesOnly(c.Expr, w.isTotal) })
 }
 

@@ -21,9 +21,11 @@ func TestTotals(t *testing.T) {
 		out + "who, sum(v) AS x" + window + "GROUP BY kind":         "no",
 		out + "sum(v) AS x FROM r WINDOW TUMBLING_LENGTH(1)":        "no",
 		out + "sum(v) AS x" + window + "; " + out + "v AS x FROM r": "no",
-		"INSERT INTO a SELECT who AS kind, v FROM r; " + out + "kind, sum(v) AS x FROM a WINDOW TUMBLING_TIME(1 min) GROUP BY kind":              "no",
-		out + "p.name AS name, sum(v) AS x FROM r JOIN people AS p ON p._key == who WINDOW TUMBLING_TIME(1 min) GROUP BY p.name":                 "no",
-		"INSERT INTO a SELECT kind, sum(v) AS x" + window + "GROUP BY kind; " + out + "p.name AS name FROM a JOIN people AS p ON p._key == kind": "no",
+		"INSERT INTO a SELECT who AS kind, v FROM r; " + out + "kind, sum(v) AS x FROM a WINDOW TUMBLING_TIME(1 min) GROUP BY kind":                          "r.who",
+		"CREATE STREAM a (kind STRING, who STRING); INSERT INTO a SELECT who, kind FROM r; " + out + "kind FROM a WINDOW TUMBLING_TIME(1 min) GROUP BY kind": "r.kind",
+		"INSERT INTO a SELECT max(v) AS top FROM r; " + out + "top FROM a WINDOW TUMBLING_TIME(1 min) GROUP BY top":                                          "no",
+		out + "p.name AS name, sum(v) AS x FROM r JOIN people AS p ON p._key == who WINDOW TUMBLING_TIME(1 min) GROUP BY p.name":                             "people.name",
+		"INSERT INTO a SELECT kind, sum(v) AS x" + window + "GROUP BY kind; " + out + "p.name AS name FROM a JOIN people AS p ON p._key == kind":             "no",
 	} {
 		p, err := Read(head + text + ";")
 		if err != nil {
