@@ -81,6 +81,7 @@ func TestRegionsRunOnOtherMachines(t *testing.T) {
 	shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
 	_, err := outsider.Regions().Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
 	g.must(err)
+	queryTenantAtFollower(t, g, owner)
 	for round, move := range []struct {
 		fabric string
 		to     int

@@ -48,6 +48,7 @@ func regionsQueries(t *testing.T, p *regionPlanet) {
 	f.rows("fra", `RETURN DOCUMENT('orders/us:bob:1').n`, `[4]`)
 	f.rows("nyc", `FOR o IN orders SORT o.n DESC LIMIT 2 RETURN o.n`, `[4,2]`)
 
+	f.refused(400, `FOR o IN orders FILTER o.customer == 'us:bob' RETURN DOCUMENT(o.product, 'k')`, "unknown there")
 	f.refused(400, `FOR p IN products RETURN DOCUMENT(p.last)`, region.Header)
 	f.refused(400, `FOR o IN orders RETURN CALL('COLLECTION_COUNT', 'orders')`, region.Header)
 	f.refused(400, `INSERT {} INTO products OPTIONS {ignoreErrors: true}`, "wrong-scope", region.Header, "eu")
@@ -96,4 +97,25 @@ func regionsQueryPolicies(t *testing.T, p *regionPlanet) {
 	ticket := []string{"Authorization", "Bearer " + f.want(201, "fra", "POST", "/ticket", `{"roles":["even"]}`).field("ticket").Str()}
 	f.rows("fra", `FOR o IN orders FILTER o.customer == null COLLECT AGGREGATE s = SUM(o.n) RETURN s`, `[6]`, ticket...)
 	f.refused(404, revenueQuery, "products", ticket...)
+}
+
+// queryTenantAtFollower asks a follower that has not opened the tenant's fabric _system, which has a region.
+func queryTenantAtFollower(t *testing.T, g *machineGroup, owner int) {
+	_, err := g.client(owner).CreateTenant(within(t), client.Tenant{Name: "acme", Email: "kim@acme.example"}, "hay stack")
+	g.must(err)
+	token, err := g.client(owner).Login(within(t), "acme", "root", "hay stack")
+	g.must(err)
+	acme := func(i int) *client.Client {
+		c, err := client.New(client.Config{URL: "http://" + g.configs[i].HTTP.Listen, Token: token})
+		g.must(err)
+		t.Cleanup(c.CloseIdle)
+		return c
+	}
+	regions := acme(owner).Regions()
+	eventually(t, "the new fabric knows the versions of its members, and takes a region", func() bool {
+		_, _ = regions.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
+		_, err := regions.Get(within(t), "eu")
+		return err == nil
+	})
+	g.must(acme(1-owner).QueryAll(within(t), client.Query{Text: "RETURN 1"}, new([]int)))
 }

@@ -66,7 +66,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, stay bool) (*
 		return nil, queryError(err)
 	}
 	home := c.region(q.Home)
-	mustCut := stay || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
+	mustCut := stay || q.ReadsLocal || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
 	if !q.Writes && (q.Home == "" || mustCut) {
 		plan, err := q.Cut()
 		if err == nil {

@@ -177,7 +177,7 @@ func (p *planet) page(ctx context.Context, m *scatter.Member, bind value.Value) 
 	}
 	run := p.cursors[m.Cursor]
 	if run == nil {
-		r := query.Request{Text: m.Text, Bind: bind, Options: m.Options, Store: p.data[m.Region.Name], Region: m.Region.Name}
+		r := query.Request{Text: m.Text, Bind: bind, Options: m.Options, Store: p.data[m.Region.Name], Region: m.Region.Name, Forwarded: m.Outsider}
 		if err := m.Prepare(ctx, &r); err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
 )
 
 const (
@@ -43,6 +44,28 @@ func TestWhatCrossesRegionsIsRefused(t *testing.T) {
 	} {
 		p.refused(text, query.Options{}, errcode.WrongScope, words)
 	}
+}
+
+func TestWhatOnlyTheReceiverHas(t *testing.T) {
+	t.Parallel()
+	p := newPlanet(t, region.Forward)
+	p.refused(`FOR o IN orders RETURN DOCUMENT(CONCAT(o.product, "/k"))`, query.Options{}, errcode.WrongScope, "unknown there")
+	if p.run(`FOR o IN orders RETURN COLLECTIONS()`, query.Options{}); strings.Contains(p.received["eu"], "COLLECTIONS") {
+		t.Errorf("sent %s", p.received["eu"])
+	}
+	p.joinAll().must(p.agree(`FOR o IN orders FILTER o.customer == @key FOR c IN cache RETURN c._key`, false, false))
+}
+
+func TestConcurrentPlacementsPruneByKeyOnly(t *testing.T) {
+	t.Parallel()
+	p := newPlanet(t, region.Forward)
+	notes := rows.Collection{Name: "notes", Placement: &region.Placement{By: "owner", Concurrent: []*region.Placement{{By: "site"}}}}
+	p.union.Create(notes)
+	for _, d := range p.data {
+		d.Create(notes)
+	}
+	p.put("us", "notes", `{"_key":"us:1","owner":"eu","site":"us"}`)
+	p.must(p.agree(`FOR n IN notes FILTER n.owner == "eu" RETURN n._key`, false, false))
 }
 
 func TestWritesFindTheirRegion(t *testing.T) {

@@ -131,7 +131,10 @@ func staysAtLocation(c *rows.Collection) bool { return c.Local && c.Placement ==
 // needsCoordinator reports whether only the location that was asked can evaluate an expression.
 func (a *analysis) needsCoordinator(e ast.Expr) bool {
 	named := e
-	if c, f := functionOf(e); f != nil && f.Reads && len(c.Args) > 0 {
+	if c, f := functionOf(e); f != nil && f.Reads {
+		if len(c.Args) == 0 { // COLLECTIONS() lists the local ones too
+			return true
+		}
 		named = a.resolve(c.Args[0])
 		if id, ok := named.(*ast.Call); ok && id.Name == "CONCAT" {
 			named = id.Args[0]

@@ -52,6 +52,8 @@ type Query struct {
 	// Home is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
 	Home   string
 	Writes bool // then it has a Home
+	// ReadsLocal means that it reads a local collection or a global materialized query. Only a final part waits for the latter to catch up.
+	ReadsLocal bool
 
 	analysis *analysis
 	checked  *check.Checked
@@ -66,6 +68,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	}
 	q := &Query{analysis: a, checked: checked, body: normalize(checked.Query.Body, a), Writes: len(checked.Writes) > 0}
 	a.index(q.body.Ops...)
+	q.ReadsLocal = slices.ContainsFunc(checked.Reads, staysAtLocation)
 	touched := regionsTouched(q.body, a)
 	if err := cmp.Or(a.exhausted(), a.err); err != nil {
 		return nil, err
@@ -89,7 +92,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 func (q *Query) mayRunIn(name string) bool {
 	a := q.analysis
 	return a.foreignKey(name, q.checked.Query.Body.Ops...) == "" && a.exhausted() == nil &&
-		(slices.Contains(a.Member, name) || !slices.ContainsFunc(q.checked.Reads, staysAtLocation) && !anyExpr(q.body.Ops, a.needsCoordinator))
+		(slices.Contains(a.Member, name) || !q.ReadsLocal && !anyExpr(q.body.Ops, a.needsCoordinator))
 }
 
 // Plan is a query that was cut.

@@ -52,7 +52,7 @@ func walkOf(o ast.Operation, a *analysis) walk {
 			w.perEdge, w.local = false, w.local || exists && staysAtLocation(c)
 			continue
 		}
-		field := c.Placement.Field()
+		field := placingField(c)
 		w.placed, w.edges = c, append(w.edges, c.Placement)
 		w.followable = w.followable && is[*ast.Traversal](o) && // a path search also walks back from its target
 			(field == "_from" && edges.Direction == ast.Outbound || field == "_to" && edges.Direction == ast.Inbound)

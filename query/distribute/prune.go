@@ -42,7 +42,15 @@ func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
 		return l, true
 	}
 	l.shards = c.Placement.Shards
-	return l, l.field == c.Placement.Field() && (a.Hides == nil || !a.Hides(c.Name, l.field))
+	return l, l.field == placingField(c) && (a.Hides == nil || !a.Hides(c.Name, l.field))
+}
+
+// placingField returns the field that tells the region of every row, or "". After concurrent creations with different placements, only keys do.
+func placingField(c *rows.Collection) string {
+	if len(c.Placement.Concurrent) > 0 {
+		return ""
+	}
+	return c.Placement.Field()
 }
 
 // regionOf returns the region of the rows that have a value, or "" if no row can have it.

@@ -106,3 +106,9 @@ func leavesRegion(here string, c *rows.Collection) error {
 	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + here + " to rows of " + c.Name +
 		" in another region, and regions cannot be joined: return the reference, and read its target with a second query"}
 }
+
+// unknownAtMember refuses a reference that the receiving location might resolve in one of its local collections.
+func unknownAtMember(here string) error {
+	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + here + " to a collection that is unknown there, " +
+		"or local: write its name in the query, as in DOCUMENT(cache, key), or send the query to a member"}
+}

@@ -82,6 +82,8 @@ type Config struct {
 	Hidden map[string]bool
 	Region string // that the snapshot is of, if any
 	Remote Remote // for the final part of a query over regions
+	// Forwarded means that another location has received the query, so that its local collections are missing here.
+	Forwarded bool
 
 	Memory        int64         // bytes, 0 for no limit
 	Deadline      time.Duration // on Clock, 0 for none
