@@ -207,7 +207,7 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 	if e.Code == WriteConflict {
 		h.conflict = e
 	}
-	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num}).Answer()
+	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num, MovedTo: e.MovedTo}).Answer()
 }
 
 func (h *functionHost) do(method string, args []value.Value) ([]byte, error) {

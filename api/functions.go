@@ -407,6 +407,7 @@ func functionError(err error, name string) error {
 	} else if entry := errcode.Lookup(Code(thrown.Code)); entry.Retry > 0 || entry.Code == WrongScope { // the caller can repeat or redirect the call
 		e = Fail(entry.Code, "%s: %s", name, thrown.Error())
 	}
+	e.MovedTo = thrown.MovedTo
 	return e.WithCause(err)
 }
 

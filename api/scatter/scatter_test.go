@@ -68,6 +68,14 @@ func TestConcurrentPlacementsPruneByKeyOnly(t *testing.T) {
 	p.must(p.agree(`FOR n IN notes FILTER n.owner == "eu" RETURN n._key`, false, false))
 }
 
+func TestIgnoredInsertFindsTheWholeKey(t *testing.T) {
+	t.Parallel()
+	run := newPlanet(t, region.Forward).run(`INSERT {_key: "ana", region: "eu"} INTO customers OPTIONS {overwriteMode: "ignore"}`, query.Options{})
+	if stats := run.Stats(); stats.WritesIgnored != 1 {
+		t.Errorf("got %+v", stats)
+	}
+}
+
 func TestWritesFindTheirRegion(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, region.Refuse)

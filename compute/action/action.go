@@ -95,7 +95,7 @@ func (c *Call) Ask(method string, arguments []byte) []byte {
 	answer, err := c.dispatch(method, arguments)
 	if err != nil {
 		e := errcode.From(err)
-		return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num}).Answer()
+		return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num, MovedTo: e.MovedTo}).Answer()
 	}
 	return answer
 }

@@ -71,7 +71,8 @@ func (c Content) Check(r region.Region, target string) error {
 	case r.Outside != region.Aggregates:
 		advice = "set the policy aggregates"
 	case private >= 0:
-		advice = "declare the field " + c.Groups[private] + " public"
+		advice = fmt.Sprintf("declare the field %s public: `selvedge region update %s --public %s`", c.Groups[private], r.Name,
+			strings.Join(append(slices.Clip(r.Public), c.Groups[private]), ","))
 	default:
 		return nil
 	}

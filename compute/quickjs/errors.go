@@ -30,6 +30,7 @@ type Error struct {
 	Message string
 	Stack   string // one frame per line
 	Code    string // the error code, if it is a DatabaseError
+	MovedTo string // the new name of a data subject, with the code subject-moved
 	File    string // the source file of Line in a bundle
 	Line    int    // 1-based; 0 if unknown
 	Column  int
@@ -63,15 +64,15 @@ func (i *Instance) describe(thrown uint32) error {
 	stopped, canceled := t.stopped, t.caller.Err() != nil
 	t.caller, t.stopped, t.limit = context.Background(), false, t.limit+describeExtraTime
 	var found struct {
-		Name, Message, Stack, Code string
-		Reply                      *Reply
+		Name, Message, Stack, Code, MovedTo string
+		Reply                               *Reply
 	}
 	i.memory = i.limits.Memory + describeExtraMemory
 	text, rethrown, err := i.enter("describe", thrown)
 	if i.memory = i.limits.Memory; err == nil && rethrown == 0 {
 		err = json.Unmarshal(text, &found)
 	}
-	e := &Error{Name: found.Name, Message: found.Message, Stack: withoutPrelude(found.Stack), Code: found.Code}
+	e := &Error{Name: found.Name, Message: found.Message, Stack: withoutPrelude(found.Stack), Code: found.Code, MovedTo: found.MovedTo}
 	e.Line, e.Column = firstPosition(e.Stack)
 	e.Message += advice(e.Message)
 	switch {

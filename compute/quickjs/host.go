@@ -18,6 +18,7 @@ type Failure struct {
 	Message string `json:"message"`
 	Code    string `json:"code,omitempty"`
 	Num     int    `json:"num,omitempty"`
+	MovedTo string `json:"movedTo,omitempty"`
 }
 
 // Answer encodes the Failure as a reply of the Host.

@@ -13,10 +13,11 @@
   const isText = value => typeof value === 'string'
 
   class DatabaseError extends Error {
-    constructor({ message, code, num }) {
+    constructor({ message, code, num, movedTo }) {
       super(message)
       this.code = code
       this.errorNum = num
+      if (movedTo) this.movedTo = movedTo
     }
   }
   Object.defineProperty(DatabaseError.prototype, 'name', { value: 'DatabaseError' })
@@ -170,7 +171,7 @@
     if (!(thrown instanceof Error)) return { name: 'Error', message: shown(thrown), stack: '' }
     const common = { name: text(thrown.name), message: text(thrown.message), stack: text(thrown.stack ?? '') }
     const code = isText(thrown.code) ? thrown.code : undefined
-    if (!(thrown instanceof FunctionError)) return { ...common, code }
+    if (!(thrown instanceof FunctionError)) return { ...common, code, movedTo: isText(thrown.movedTo) ? thrown.movedTo : undefined }
     try {
       return { ...common, reply: { status: thrown.status | 0, code, data: result(thrown.data) } }
     } catch (error) {

@@ -195,7 +195,7 @@ func TestHost(t *testing.T) {
 		case "get":
 			return []byte(`{"_key":"a","n":7}`)
 		case "insert":
-			return (&quickjs.Failure{Message: "unique constraint violated", Code: "duplicate-key", Num: 1210}).Answer()
+			return (&quickjs.Failure{Message: "unique constraint violated", Code: "duplicate-key", Num: 1210, MovedTo: "us:b"}).Answer()
 		}
 		return nil
 	}}
@@ -216,7 +216,7 @@ func TestHost(t *testing.T) {
 	}
 	_, _, err = call(t, "export default (event, db) => {\n  db.insert('places', {})\n}", `{}`, quickjs.DefaultLimits(), h)
 	var e *quickjs.Error
-	if !errors.As(err, &e) || e.Code != "duplicate-key" || e.Line != 2 {
+	if !errors.As(err, &e) || e.Code != "duplicate-key" || e.MovedTo != "us:b" || e.Line != 2 {
 		t.Errorf("an error of the database that is not caught: %+v", e)
 	}
 	_, _, err = call(t, `export default (event, db) => { while (true) db.get('a', 'b') }`, `{}`, quickjs.Limits{Memory: 16 << 20, Time: time.Minute, Result: 1 << 20, HostCalls: 10}, h)

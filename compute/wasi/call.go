@@ -104,7 +104,7 @@ func (e *Engine) outcome(r *quickjs.Result, out *output, lines *logWriter, err, 
 	case r.Value[0] == '!': // the program returned a failure of its host
 		var f quickjs.Failure
 		if json.Unmarshal(r.Value[1:], &f) == nil {
-			return &quickjs.Error{Name: "DatabaseError", Message: f.Message, Code: f.Code}
+			return &quickjs.Error{Name: "DatabaseError", Message: f.Message, Code: f.Code, MovedTo: f.MovedTo}
 		}
 	}
 	if !json.Valid(r.Value) {

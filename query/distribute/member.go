@@ -57,7 +57,7 @@ func CheckPublic(checked *check.Checked, public []string) error {
 	ast.WalkBlock(checked.Query.Body, fields.note, nil)
 	for _, g := range collect.Groups {
 		if !fields.cover(g.Expr) {
-			return refuse("the group %s is not computed from public fields alone", g.Var.Name)
+			return refuse("the group %s is not computed from public fields alone: `selvedge region update REGION --public COLLECTION.FIELD,...` sets their list", g.Var.Name)
 		}
 	}
 	return nil

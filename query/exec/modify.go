@@ -241,6 +241,13 @@ func (m *modifying) insert(w rows.Write, doc value.Value) (rows.Written, error) 
 		if key.Kind() != value.KindString {
 			break
 		}
+		if p := m.collection.Placement; p != nil {
+			whole, err := p.Key(m.t.Region, key.Str(), doc)
+			if err != nil {
+				break // the write reports it
+			}
+			key = value.String(whole)
+		}
 		m.t.Transaction.Target(m.collection, key.Str())
 		if _, found, err := m.t.Transaction.Get(m.collection, key.Str()); err != nil || found {
 			m.t.stats.WritesIgnored++
