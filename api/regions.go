@@ -75,7 +75,7 @@ func (r Regions) Placements() map[string]*region.Placement {
 // Create makes a region. Its locations have no default, because they decide where data may be stored.
 func (r Regions) Create(ctx context.Context, name string, settings regional.Change) error {
 	if err := region.CheckName(name); err != nil {
-		return Wrap(BadName, err)
+		return Wrap(BadName, err).WithHelp("Choose a name such as `eu` or `us-west`.")
 	}
 	if settings.Locations == nil || settings.Force {
 		return Fail(BadParameter, "a new region needs locations, and takes no force")

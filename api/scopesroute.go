@@ -152,8 +152,11 @@ func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	r := s.request
 	class, t := r.Operation.Regional, &r.Target
-	p, _ := resolver.Placement(t.Collection)
+	p, exists := resolver.Placement(t.Collection)
 	switch {
+	case exists && p == nil && class == operation.ByKey && r.Operation.ReadOnly() && t.Lease == "" && resolver.Named != "":
+		_, err := resolver.Find(resolver.Named) // every region sees the global documents
+		return "", err
 	case class == operation.ByBatch, class == operation.ByDeclaration:
 		return s.resolveTransaction(resolver)
 	case p == nil, class == operation.Describes:

@@ -52,6 +52,7 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		return nil, err
 	}
 	name := r.regionIn(table)
+	var previous error
 	for detours := 0; ; detours++ {
 		path := r.path
 		response, err := r.memberOf(table, name).send(ctx, r.call, consume)
@@ -65,8 +66,10 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" {
 			return nil, err
 		}
-		moved := r.path != path
-		if detours > 0 && !moved || detours == maxDetours {
+		if detours > 0 && r.path == path { // the call needs several regions, and the earlier refusal is that of the location that was asked
+			return nil, previous
+		}
+		if previous = err; detours == maxDetours {
 			return nil, err
 		}
 		table, _ = c.regions.load(ctx, c) // without it the refusal stands

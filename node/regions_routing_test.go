@@ -95,10 +95,10 @@ func (f routedFabric) refusals() {
 	f.expect(200, "lon", `fra GET /mesh`, region.Header, "eu")
 	f.expect(404, "region-not-found", `fra POST /document/people {"region":"mars"}`)
 	f.expect(400, "bad-key", `fra GET /document/people/ana`)
-	f.expect(400, "placed by region", `fra POST /document/people {}`)
+	f.expect(400, "lacks the field", `fra POST /document/people {}`)
 	f.expect(400, "location fra is in none", `fra POST /document/visits {}`)
 	f.expect(400, "wrong-scope", `fra DELETE /collection/people?region=eu`)
-	for _, request := range []string{`GET /document/people/us:bob`, `POST /document/people {"region":"us"}`, `GET /document/products/pen`,
+	for _, request := range []string{`GET /document/people/us:bob`, `POST /document/people {"region":"us"}`, `DELETE /document/products/pen`,
 		`POST /document/visits {}`, `POST /collection {"name":"x"}`, `POST /document/_graphs {}`, `GET /version`} {
 		f.expect(400, "wrong-scope", "fra "+request, region.Header, "eu")
 	}

@@ -39,7 +39,20 @@ func (r Resolver) Existing(p *region.Placement, key string) (string, error) {
 // New returns the region of a new document. The key may be empty.
 func (r Resolver) New(p *region.Placement, key string, doc value.Value) (string, error) {
 	name, err := p.Target(key, doc)
+	if _, present := doc.Get(p.Field()); err != nil && !present && (key == "" || p.Field() != region.KeyField) {
+		return "", missingField(p.Field(), doc)
+	}
 	return r.orHere(p, name, err)
+}
+
+func missingField(field string, doc value.Value) error {
+	hint := ""
+	for _, m := range doc.Members() {
+		if strings.EqualFold(m.Name, field) {
+			hint = "; it has " + errcode.Quote(m.Name) + ", which differs in case"
+		}
+	}
+	return errcode.Fail(errcode.BadDocument, "the document lacks the field %s, which chooses its region%s", errcode.Quote(field), hint)
 }
 
 // OfValue returns the region of a message or a point, from the value of its placing field.
@@ -94,7 +107,7 @@ func (r Resolver) Implied(collection string, p *region.Placement) (string, error
 // NeedsRegion is the error for a request that reaches the rows of a placed collection in the parent.
 func NeedsRegion(collection string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "the rows of %s are stored in regions: name one in the header %s, for a transaction when it begins",
-		errcode.Quote(collection), region.Header)
+		errcode.Quote(collection), region.Header).WithHelp("Commands take `--region`, the Go client `InRegion`, and the JavaScript client `inRegion`.")
 }
 
 // NotInRegion is the error for a request in a region about a collection that is stored elsewhere.

@@ -195,6 +195,9 @@ func matrixIn(w *world, callers []*party) *matrix {
 
 // committed tells of all commits but those of the audit log, which has an entry of every refusal.
 func (m *matrix) committed() string {
+	if m.keys != nil {
+		return m.regionalRows()
+	}
 	m.quiet("GET", base+"/audit?limit=1", "") // waits until the log is written
 	m.mu.Lock()
 	fabrics := slices.Collect(maps.Values(m.fabrics))

@@ -118,3 +118,15 @@ func TestMatrixOfWritesInRegions(t *testing.T) {
 		m.meet(&o, &s)
 	}
 }
+
+// regionalRows stands in for the number of commits, because regions activate their promises in the background.
+func (m *matrix) regionalRows() string {
+	var all strings.Builder
+	for _, name := range shopCollections {
+		got := m.quiet("GET", base+"/export/"+name+"?limit=0", "", inEU...)
+		if all.Write(got.Body.Bytes()); got.Code != 200 {
+			m.t.Errorf("the export of %s: %d %s", name, got.Code, got.Body)
+		}
+	}
+	return all.String()
+}

@@ -101,3 +101,16 @@ func TestCopyingLocationRelaysNoRegionalRequest(t *testing.T) {
 	w.policies.Store("eu", region.Refuse)
 	w.shows("allows no forwarding", `POST /document/people {"region":"eu"}`)
 }
+
+func TestFirstStepsInARegion(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"people","placement":{"by":"region"}}`)
+	w.shows("differs in case", `POST /document/people [{"Region":"eu"}]`)
+	w.shows(`"error":true`, `POST /document/people [1,[2],null]`)
+	w.good(200, "POST", base+"/collection", `{"name":"products"}`)
+	w.good(202, "POST", base+"/document/products", `{"_key":"pen"}`)
+	w.shows(`"_key":"pen"`, "GET /document/products/pen", inEU...)
+	w.shows("wrong-scope", "DELETE /document/products/pen", inEU...)
+	w.shows("region-not-found", "GET /document/products/pen", region.Header, "mars")
+}

@@ -166,7 +166,7 @@ export class Collection<T extends object = Record<string, unknown>> {
   /** live follows one document: undefined while there is none with that key. */
   live(key: string, options?: LiveOptions): Follower<Stored<T> | undefined> {
     const statement = { query: 'FOR d IN @@collection FILTER d._key == @key RETURN d', bindVars: { '@collection': this.collectionName, key } }
-    return live<Stored<T>>(this.core, statement, options).map((rows) => rows[0])
+    return live<Stored<T>>(this.core, statement, options, `/document/${this.collectionName}/${key}`).map((rows) => rows[0])
   }
 
   /** changes follows all transactions that write to the collection. */

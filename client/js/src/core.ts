@@ -125,6 +125,14 @@ export class Core {
     return members ? this.with({}, members) : this
   }
 
+  /** inRegionOf returns the core for the region of the row at a path. It is this one if the client knows of no such region. */
+  async inRegionOf(path: string, reload: boolean, signal: AbortSignal): Promise<Core> {
+    if (this.settings.region) return this
+    const table = await (reload ? this.loadRegions(signal) : this.regionTable({ method: 'GET', path, signal })).catch(() => undefined)
+    const region = table?.regionsOf({ path })[0]
+    return region ? this.with({ region }) : this
+  }
+
   /** create sends a call that creates a collection or stream. */
   async create(call: Call, placed: unknown): Promise<true> {
     const table = placed ? await this.loadRegions() : undefined

@@ -113,10 +113,19 @@ export interface LiveOptions {
 interface LiveMessage<T> { result?: T[], changes?: { at: number, remove: number, insert: T[] }[] }
 
 /** live yields the result of a query, and again whenever it has changed. Unchanged rows keep their object identity. */
-export function live<T>(core: Core, statement: Statement, { every, signal }: LiveOptions = {}): Follower<T[]> {
+export function live<T>(core: Core, statement: Statement, { every, signal }: LiveOptions = {}, rowPath?: string): Follower<T[]> {
   return new LiveQuery<T[]>(async function* (until, connected) {
+    const call = (): Call => ({ method: 'POST', path: '/live', query: { every }, body: statement })
+    async function* events(): AsyncGenerator<{ data: unknown }> {
+      try {
+        yield* follow(rowPath ? await core.inRegionOf(rowPath, false, until) : core, call, until, connected)
+      } catch (error) {
+        if (!rowPath || (error as { code?: string }).code !== 'wrong-scope') throw error
+        yield* follow(await core.inRegionOf(rowPath, true, until), call, until, connected)
+      }
+    }
     let rows: T[] = []
-    for await (const { data } of follow(core, () => ({ method: 'POST', path: '/live', query: { every }, body: statement }), until, connected)) {
+    for await (const { data } of events()) {
       const { result, changes = [] } = data as LiveMessage<T>
       rows = result ?? [...rows]
       for (const { at, remove, insert } of changes) rows.splice(at, remove, ...insert)
