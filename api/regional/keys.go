@@ -16,6 +16,9 @@ func WholeKey(p *region.Placement, key string) string {
 
 // completeKey leaves a key that cannot be completed for the fabric to refuse.
 func completeKey(p *region.Placement, here, key string, doc value.Value) string {
+	if key == "" {
+		return "" // the fabric generates it, or takes that of the document
+	}
 	whole, err := p.Key(here, key, doc)
 	if _, bad := p.RegionOfKey(whole); err != nil || bad != nil {
 		return key
