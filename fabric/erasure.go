@@ -28,6 +28,14 @@ const (
 type Erasure struct {
 	Subjects []string
 	Now      bool // cut the history instead of waiting until it has passed
+	Records  []RecordEraser
+}
+
+// RecordEraser lets a sweep rewrite records (RecordWrite) whose format only their writer knows.
+type RecordEraser struct {
+	Prefix string // of their keys
+	// Erase returns a record without the data of the subjects.
+	Erase func(data []byte, subjects *SubjectSet) ([]byte, error)
 }
 
 // SubjectSet recognises some data subjects of a region. Its methods return the record key of the subject, or "".
@@ -61,12 +69,17 @@ func (s *SubjectSet) OfKey(key string) string {
 
 // OfDocumentKey is OfKey, and also reads the escaped keys of retained messages.
 func (s *SubjectSet) OfDocumentKey(key string) string {
-	if rest, ok := strings.CutPrefix(key, s.region); ok && strings.HasPrefix(rest, "=3A") {
+	return s.OfKey(Scope{Region: s.region}.UnescapedKey(key))
+}
+
+// UnescapedKey returns the data subject if the key is that of a retained message's document, and otherwise the key.
+func (s Scope) UnescapedKey(key string) string {
+	if rest, ok := strings.CutPrefix(key, s.Region); ok && strings.HasPrefix(rest, "=3A") {
 		name, _, _ := strings.Cut(rest[len("=3A"):], "=3A")
 		name, _ = url.PathUnescape(strings.ReplaceAll(strings.ReplaceAll(name, ":", "/"), "=", "%"))
-		key = s.region + ":" + name
+		return s.Region + ":" + name
 	}
-	return s.OfKey(key)
+	return key
 }
 
 // NamedIn finds a subject whose name occurs in JSON or prose.
@@ -79,8 +92,8 @@ func (s *SubjectSet) NamedIn(text []byte) string {
 			return ""
 		}
 		at += from
-		if from = at + len(prefix); at > 0 && text[at-1] >= 'a' && text[at-1] <= 'z' {
-			continue // the end of a longer word
+		if from = at + len(prefix); endsInWord(text[:at]) {
+			continue // west-eu:ana is not eu:ana
 		}
 		quoted := upToAny(text[at:min(len(text), at+maxName)], `"\`)
 		word := upToAny(quoted, " \t\r\n/?&]}")
@@ -90,6 +103,14 @@ func (s *SubjectSet) NamedIn(text []byte) string {
 			}
 		}
 	}
+}
+
+// endsInWord reports whether a text ends with a character of a region's name that is not part of an escape such as \n.
+func endsInWord(text []byte) bool {
+	before := bytes.TrimRight(text[max(len(text)-len(`\u0000`), 0):], "abcdefghijklmnopqrstuvwxyz0123456789-")
+	word := min(len(text), len(`\u0000`)) - len(before)
+	escape := bytes.HasSuffix(before, []byte(`\`)) && (word == 1 || word == len("u0000") && text[len(text)-word] == 'u')
+	return word > 0 && !escape
 }
 
 func upToAny(text []byte, ends string) []byte {
@@ -163,11 +184,14 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 		space := v.core.keys.DocumentSpace(coll.Number)
 		err = each(v.reader, space, layout.End(space), func(dkey, record []byte) error {
 			w := Write{Op: expel, Collection: coll.Name, Key: string(dkey[len(space):])}
-			switch {
+			switch subject := set.ofDocument(coll, w.Key, record); {
 			case e.Now && isStaleReply(coll, record, closedAt):
 				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")
-			case set.ofDocument(coll, w.Key, record) == "":
+			case subject == "":
 				return nil
+			case coll.Name == exportsCollection && records.state(subject) != SubjectErased,
+				coll.Name == timersCollection && records.state(subject) == SubjectMoved:
+				return nil // a move must not lose pending output, or a timer that was set after its check
 			case codec.RecordOrphaned(record):
 				w.Op = removeOrphanOp
 			case codec.RecordHidden(record):

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -103,22 +104,30 @@ func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
 // withoutErasedCopies returns the write of a table of parked messages without the copies of erased subjects.
 func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error) {
 	w.Changes.Cells = slices.DeleteFunc(slices.Clone(w.Changes.Cells), func(cell state.Cell) bool {
-		return isParkedCopy(cell.Key) && r.stateOfKey(string(parkedMessage(cell.Value).Key)) == SubjectErased
+		return bytes.HasPrefix(cell.Key, w.Table.copyCells()) && r.stateOfKey(string(parkedMessage(cell.Value).Key)) == SubjectErased
 	})
 	return &w, r.failure()
 }
 
 // The names by which an erasure finds parked messages. A subscription takes a message without its copy as done.
 const (
-	ParkedTablePrefix = "parked/" // begins the name of a partition's table; a local subscription uses its PositionTable
-	ParkedCopyCells   = 'm'       // begins the key of a cell that holds a batch of one message
+	ParkedTablePrefix  = "parked/" // begins the name of a partition's table; a local subscription uses its PositionTable
+	ParkedCopyCells    = 'm'       // begins the key of a cell that holds a batch of one message
+	SessionTablePrefix = "mqtt/d"  // begins the name of an MQTT session's CollectionTable, in which every cell holds such a batch
 )
 
 func (id TableID) parksMessages() bool {
-	return id.owner.kind == ownedByPosition || id.owner.kind == ownedBySubscription && strings.HasPrefix(id.Name, ParkedTablePrefix)
+	return id.owner.kind == ownedByPosition || id.owner.kind == ownedBySubscription && strings.HasPrefix(id.Name, ParkedTablePrefix) ||
+		id.owner.kind == ownedByCollection && strings.HasPrefix(id.Name, SessionTablePrefix)
 }
 
-func isParkedCopy(cellKey []byte) bool { return len(cellKey) > 0 && cellKey[0] == ParkedCopyCells }
+// copyCells returns how the keys of copies begin in a table that parks messages.
+func (id TableID) copyCells() []byte {
+	if id.owner.kind == ownedByCollection {
+		return nil
+	}
+	return []byte{ParkedCopyCells}
+}
 
 func parkedMessage(cell []byte) (m codec.Message) {
 	r := codec.ReadMessages(cell)

@@ -81,7 +81,7 @@ func (s *sweep) delete(key []byte) {
 }
 
 // scans lists all the work. It runs on the sequencing side.
-func (s *sweep) scans() (list []*sweepScan, err error) {
+func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	c := s.core
 	for _, coll := range c.schema.All() {
 		own, err := s.scansOf(coll)
@@ -93,11 +93,20 @@ func (s *sweep) scans() (list []*sweepScan, err error) {
 	tables := c.keys.Space(nil, layout.Tables)
 	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
 		if id.parksMessages() {
-			list = append(list, s.eachRecord(append(id.cellSpace(c.keys), ParkedCopyCells), s.parkedCopy))
+			list = append(list, s.eachRecord(append(id.cellSpace(c.keys), id.copyCells()...), s.parkedCopy))
 		}
 		return true, nil
 	})
 	list = append(list, s.eachRecord(c.keys.Space(nil, layout.Conflicts), s.conflict))
+	for _, eraser := range erasers {
+		list = append(list, s.eachRecord(recordKey(c.keys, eraser.Prefix), func(key, data []byte) error {
+			kept, err := eraser.Erase(data, s.set)
+			if err == nil && !bytes.Equal(kept, data) {
+				s.put(key, kept)
+			}
+			return err
+		}))
+	}
 	if s.final {
 		// Folding drops the removed rows of materialized queries, whose keys name no subject.
 		fold := func(key, _ []byte) error { return c.foldOne(bytes.Clone(key)) }

@@ -90,7 +90,7 @@ func (p *Purge) begin(wallMs int64) (err error) {
 	}
 	s.set, s.closedAt = Erasure{Subjects: p.due}.In(s.core.region), records.lastChange(p.due)
 	if len(p.due) > 0 {
-		p.scans, err = s.scans()
+		p.scans, err = s.scans(p.erasure.Records)
 	}
 	return cmp.Or(records.err, err)
 }
@@ -233,7 +233,7 @@ func decodePurgeMark(data []byte) (m purgeMark, err error) {
 
 // Unmarked returns the erasure of those subjects for which no Purge has run yet.
 func (e Erasure) Unmarked(v *View) (Erasure, error) {
-	out, records := Erasure{Now: e.Now}, subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	out, records := Erasure{Now: e.Now, Records: e.Records}, subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	for _, subject := range e.Subjects {
 		_, marked, err := records.purgeMark(subject, v.state.self)
 		if err != nil {

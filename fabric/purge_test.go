@@ -97,6 +97,8 @@ func (g *purgeRegion) park(r *replica, who string) {
 	message := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Key: []byte("eu:" + who)})
 	cells := []state.Cell{{Key: []byte{fabric.ParkedCopyCells, who[0]}, Value: message}}
 	g.commit(r, fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.PositionTable(chat, "reader"), Changes: state.Changes{Cells: cells}}}})
+	delayed := state.Changes{Cells: []state.Cell{{Key: []byte{0, who[0]}, Value: message}}}
+	g.commit(r, fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.CollectionTable(chat, fabric.SessionTablePrefix+"device"), Changes: delayed}}})
 }
 
 func (g *purgeRegion) close() {
@@ -229,6 +231,17 @@ func TestPurgeWaitsForDocumentsAndTheHistory(t *testing.T) {
 	g.expectPurged(g.a)
 	if got := g.spacesWith(g.a, "recent"); !strings.Contains(got, "l") || !strings.Contains(got, "o") {
 		t.Errorf("a later write is only in the spaces %q", got)
+	}
+}
+
+func TestNamesAreFoundAsWholeWords(t *testing.T) {
+	t.Parallel()
+	set := fabric.Erasure{Subjects: []string{region.RecordKey("eu:ana")}}.In("eu")
+	for text, want := range map[string]bool{"eu:ana": true, `"line\neu:ana"`: true, `"\u003ceu:ana"`: true, "(people/eu:ana).": true,
+		"west-eu:ana": false, "s1eu:ana": false, `\nneu:ana`: false, "eu:anabel": false} {
+		if got := set.NamedIn([]byte(text)) != ""; got != want {
+			t.Errorf("%s: found is %v", text, got)
+		}
 	}
 }
 

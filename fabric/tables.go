@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strconv"
@@ -193,7 +194,7 @@ func (ts *Tables) digest(ctx context.Context, v *View) (uint64, error) {
 		d.sum += xxhash.Sum64(id.append(codec.AppendVarint(nil, size)))
 		space := id.cellSpace(ts.core.keys)
 		return true, each(v.reader, space, layout.End(space), func(key, cell []byte) error {
-			if ts.core.region != "" && id.parksMessages() && isParkedCopy(key[len(space):]) {
+			if ts.core.region != "" && id.parksMessages() && bytes.HasPrefix(key[len(space):], id.copyCells()) {
 				return d.checkContext() // members erase copies at different times; the other cells list the messages
 			}
 			d.buffer = append(codec.AppendBytes(d.buffer[:0], key[layout.PrefixLen:]), cell...)

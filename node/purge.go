@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -40,6 +41,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
 	}
+	e.Records = mqttstore.Erasers()
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return nil, waitsFor, err
 	}

@@ -18,7 +18,7 @@ progress 010000000101010300056100612f310000010000000000000000030211000109016b097
 	tables := map[string]tableSummary{m.Stream: {messages: 1, bytes: 50, first: string(cell.Key)}}
 	p := Progress{Flights: []Flight{{Ref: Ref{Stream: m.Stream, stamp: m.stamp, copy: string(cell.Value)}, PacketID: 1, QoS: 1}}}
 	p.Flights[0].id.Index = 2
-	record, progress := encodeParked(tables), encodeProgress(&p, holdsOf(&p))
+	record, progress := encodeParked(tables), encodeProgress(&p, holdsOf(&p), nil)
 	if got := fmt.Sprintf("\ncell %x=%x\nrecord %x\nprogress %x", cell.Key, cell.Value, record, progress); got != sample {
 		t.Errorf("the stored form is%s", got)
 	}

@@ -143,10 +143,11 @@ type progressEncoder struct {
 	data    []byte
 	streams map[string]int
 	last    Ref
+	erased  erasedKeys
 }
 
-func encodeProgress(p *Progress, h holds) []byte {
-	e := progressEncoder{data: append(make([]byte, 0, 256+8*len(p.Flights)), progressVersion), streams: map[string]int{}}
+func encodeProgress(p *Progress, h holds, erased erasedKeys) []byte {
+	e := progressEncoder{data: append(make([]byte, 0, 256+8*len(p.Flights)), progressVersion), streams: map[string]int{}, erased: erased}
 	e.numbers(uint64(p.LastID), uint64(len(h)))
 	for _, scope := range slices.SortedFunc(maps.Keys(h), func(a, b holdScope) int {
 		return cmp.Or(cmp.Compare(a.stream, b.stream), cmp.Compare(a.numbering, b.numbering))
@@ -167,8 +168,9 @@ func encodeProgress(p *Progress, h holds) []byte {
 		e.numbers(uint64(p.Deferred[i].Due))
 		e.ref(&p.Deferred[i].Ref)
 	}
-	e.numbers(uint64(len(p.Scans)))
-	for _, s := range p.Scans {
+	scans := erased.keptScans(p.Scans)
+	e.numbers(uint64(len(scans)))
+	for _, s := range scans {
 		e.text(s.Filter)
 		e.stream(s.Stream)
 		e.text(s.After)
@@ -203,8 +205,9 @@ func (e *progressEncoder) cursor(c *Cursor) {
 	e.stream(c.Stream)
 	e.numbers(uint64(c.numbering), c.after.Number, uint64(c.after.Index), c.replay)
 	e.data = codec.AppendVector(e.data, c.seen)
-	e.numbers(flag(c.Dormant, 1), uint64(len(c.Starts)))
-	for _, filter := range slices.Sorted(maps.Keys(c.Starts)) {
+	filters := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Starts)), e.erased.hasFilter)
+	e.numbers(flag(c.Dormant, 1), uint64(len(filters)))
+	for _, filter := range filters {
 		e.text(filter)
 		e.numbers(c.Starts[filter])
 	}
@@ -220,6 +223,9 @@ func (e *progressEncoder) flight(f *Flight) {
 }
 
 func (e *progressEncoder) ref(r *Ref) {
+	if e.erased != nil && e.erased(r.storedKey()) {
+		r = &Ref{retained: true} // it loads as a deleted message, so the flight still releases its packet id
+	}
 	switch e.last.id.Index = r.id.Index; {
 	case r.retained:
 		e.numbers(refRetained)

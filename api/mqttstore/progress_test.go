@@ -40,7 +40,7 @@ func TestProgressKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	p := sampleProgress()
 	wantHolds := holds{{"a\x00a/1", 5}: 7}
-	data := encodeProgress(&p, holdsOf(&p))
+	data := encodeProgress(&p, holdsOf(&p), nil)
 	if got := hex.EncodeToString(data); got != progressSample {
 		t.Errorf("the record is %s", got)
 	}

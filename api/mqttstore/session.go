@@ -230,7 +230,7 @@ func (n *Session) stage(w *write, h *head, p *Progress, tighten bool) (committed
 			n.holds.replace(w, needed, n.name)
 			nextHolds = needed
 		}
-		if progress = encodeProgress(p, nextHolds); !bytes.Equal(progress, n.progress) {
+		if progress = encodeProgress(p, nextHolds, n.store.erased); !bytes.Equal(progress, n.progress) {
 			w.put(progressPrefix+n.name, progress)
 		}
 	}
@@ -258,8 +258,7 @@ func (n *Session) stageHead(w *write, h *head) {
 	for _, streamName := range h.memberships() {
 		w.mark(memberKey(streamName, n.name))
 	}
-	data, _ := json.Marshal(h) // texts and numbers cannot fail
-	w.put(headPrefix+n.name, data)
+	w.put(headPrefix+n.name, encodeHead(*h, n.store.erased))
 }
 
 // Save stores the progress.

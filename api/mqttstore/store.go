@@ -43,7 +43,7 @@ const (
 	headPrefix       = "mqtt/h"
 	progressPrefix   = "mqtt/p"
 	unreleasedPrefix = "mqtt/u"
-	parkedPrefix     = "mqtt/d"
+	parkedPrefix     = fabric.SessionTablePrefix
 	expiryPrefix     = "mqtt/e"
 	countPrefix      = "mqtt/c"
 	memberPrefix     = "mqtt/m"
@@ -60,6 +60,7 @@ type Store struct {
 	started int64 // when the process began to serve MQTT for the fabric, in Unix milliseconds
 	config  *Config
 	state   *fabricState
+	erased  erasedKeys
 	writes  combine.Queue[*write]
 
 	lock      chan struct{} // guards the fields below; it is a channel because it is held during commits
@@ -100,7 +101,7 @@ func (cfg *Config) stateOf(f *fabric.Fabric) *fabricState {
 // New returns the store of a caller's fabric.
 func New(cfg *Config, c *api.Call) *Store {
 	s := &Store{service: cfg.Service, fabric: c.Fabric, clock: cfg.Clock, started: cfg.Started, config: cfg, state: cfg.stateOf(c.Fabric),
-		lock: make(chan struct{}, 1), connected: map[string]bool{}}
+		erased: erasedIn(c.Fabric), lock: make(chan struct{}, 1), connected: map[string]bool{}}
 	if cfg.Service.Routes != nil { // the fabric may come from a machine that crashed long after this one started
 		s.started = s.state.firstUsed
 	}

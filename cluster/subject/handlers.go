@@ -151,6 +151,9 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 		ctx, cancel := context.WithTimeout(ctx, replyWait)
 		defer cancel()
 		p, err := call[Part](ctx, m, l.Region, partMethod, l)
+		if p.Absent && l != e.Link { // the region was created again or restored, possibly after it was notified
+			p, err = call[Part](ctx, m, l.Region, closeMethod, Erasure{Link: l, Now: q.Now})
+		}
 		if isDropped(err) {
 			return Part{Link: l, State: Dropped}
 		} else if err != nil {
@@ -160,7 +163,7 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	})
 	for i := range receipt.Regions {
 		p := &receipt.Regions[i]
-		p.Links, p.Next, p.NextName = nil, Link{}, "" // these are for regions, not for clients
+		p.Links, p.Next, p.NextName, p.Absent = nil, Link{}, "", false // these are for regions, not for clients
 	}
 	return receipt, nil
 }

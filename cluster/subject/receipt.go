@@ -30,6 +30,7 @@ type Part struct {
 	Links         []Link         `json:"links,omitempty"` // the receipt waits for these too
 	Next          Link           `json:"next,omitzero"`   // where the subject moved
 	NextName      string         `json:"nextName,omitempty"`
+	Absent        bool           `json:"absent,omitempty"` // the region has no record of the name
 }
 
 // Receipt is the state of an erasure in all regions that had the subject or were offered it.
@@ -44,7 +45,7 @@ func (s *State) Part(hash string) (Part, error) {
 	if err != nil {
 		return Part{}, err
 	}
-	p := Part{Link: Link{s.region, hash}, State: Pending, Problem: r.Problem, Links: r.Links, Next: r.Next}
+	p := Part{Link: Link{s.region, hash}, State: Pending, Problem: r.Problem, Links: r.Links, Next: r.Next, Absent: r.rev == ""}
 	if r.State == region.Closed {
 		p.NextName = r.To
 	}

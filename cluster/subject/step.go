@@ -43,8 +43,8 @@ func (s *State) Step(hash string) (step Step, err error) {
 		return step, err
 	}
 	r, err := s.record(hash)
-	var unplaced []fabric.Write // retained messages and timers
-	if err == nil && r.State == region.Closed && !r.Removed {
+	var unplaced []fabric.Write // retained messages, and the timers and pending output that a move leaves behind
+	if err == nil && r.State == region.Closed && (!r.Removed || r.erased() && r.Next != Link{}) {
 		unplaced, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, removalWrites)
 	}
 	switch {

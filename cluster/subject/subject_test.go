@@ -207,6 +207,40 @@ func TestRemovalInBatchesKeepsReferences(t *testing.T) {
 	})
 }
 
+func TestErasureReachesASourceThatHasLostItsRecord(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		stop := w.start()
+		w.check(w.eu.write(ana))
+		name, err := w.move("eu:ana", "us")
+		w.check(err)
+		w.erase(name, true)
+		stop()
+		w.eu = w.newSite("eu", 1) // as from a backup before the move
+		w.check(w.eu.write(ana))
+		defer w.start()()
+		if r := w.erase(name, true); !r.Complete {
+			w.Fatalf("%+v", r)
+		}
+		w.eu.want()
+	})
+}
+
+func TestMoveKeepsPendingOutput(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		defer w.start()()
+		const pending = reserved.Exports + ` row {"subject":"eu:ana"}`
+		w.check(reserved.Ensure(w.Context(), w.eu.Fabric, reserved.Exports))
+		w.check(w.eu.write(ana, pending))
+		if _, err := w.move("eu:ana", "us"); err != nil || !strings.Contains(w.eu.dump(true), pending) {
+			w.Fatal(err, w.eu.dump(true))
+		}
+		w.erase("eu:ana", true)
+		w.wantOnlyHashes()
+	})
+}
+
 func TestRecordOfVersion1(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(w *world) {

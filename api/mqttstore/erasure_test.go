@@ -1,0 +1,37 @@
+package mqttstore
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+)
+
+func TestErasersRemoveOnlyTheirSubjects(t *testing.T) {
+	t.Parallel()
+	var h head
+	var p Progress
+	for _, who := range []string{"canary", "kept"} {
+		key, filter := "eu:"+who+"/x", "chat/eu:"+who+"/#"
+		m := delivery.Message{Key: []byte(key), Payload: []byte(who)}
+		h.Subscriptions = append(h.Subscriptions, Subscription{Filter: filter})
+		p.Cursors = append(p.Cursors, Cursor{Starts: map[string]uint64{filter: 1}})
+		p.Flights = append(p.Flights, Flight{Ref: Ref{copy: string(m.Copy())}}, Flight{Ref: Ref{retained: true, key: key}})
+		p.Scans = append(p.Scans, Scan{Filter: filter}, Scan{Filter: "#", After: "eu=3A" + who + ":x"})
+	}
+	subjects := fabric.Erasure{Subjects: []string{region.RecordKey("eu:canary")}}.In("eu")
+	records := map[string][]byte{headPrefix: encodeHead(h, nil), progressPrefix: encodeProgress(&p, nil, nil)}
+	for _, eraser := range Erasers() {
+		before := records[eraser.Prefix]
+		after, err := eraser.Erase(before, subjects)
+		if err != nil || bytes.Contains(after, []byte("canary")) || bytes.Count(after, []byte("kept")) != bytes.Count(before, []byte("kept")) {
+			t.Errorf("%s becomes %q, %v", eraser.Prefix, after, err)
+		}
+		records[eraser.Prefix] = after
+	}
+	if left, _, err := decodeProgress(records[progressPrefix]); err != nil || len(left.Flights) != len(p.Flights) {
+		t.Errorf("the flights are %v, %v", left.Flights, err)
+	}
+}
