@@ -181,7 +181,7 @@ func (r *reader) fill(text string) string {
 	})
 }
 
-// example runs a block of kind http.
+// example runs a block of kind http. It repeats a GET, and a request whose status is followed by "eventually", until the reply matches.
 func (r *reader) example(t *testing.T, b block, location string) {
 	t.Helper()
 	if location == "" {
@@ -206,7 +206,7 @@ func (r *reader) example(t *testing.T, b block, location string) {
 			wrong = last // what was wrong before the time was over tells more
 		}
 		last = wrong
-		if ctx.Err() != nil || e.method != http.MethodGet {
+		if ctx.Err() != nil || e.method != http.MethodGet && !strings.HasSuffix(e.status, " eventually") {
 			t.Errorf("line %d: %s %s at %s: %s", b.line, e.method, e.path, location, wrong)
 			return
 		}
