@@ -28,9 +28,10 @@ type IsolatedCopy struct {
 }
 
 // OpenIsolated restores a fabric into the empty folder Data and serves it. The caller closes the copy and deletes the folder.
+// A region is named as by region.FabricName, and comes with its parent. Both Erasures and those of Newest apply to it.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
 	name := fabricName{tenant, database}
-	if r.Alone, r.withoutRegions = true, true; r.Plan != nil {
+	if r.Alone, r.isolated = true, &name; r.Plan != nil {
 		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // what a killed process leaves is unreadable
 		if r.filter, err = fabricFilter(ctx, r.Plan, name); err != nil {
 			return nil, err
@@ -61,9 +62,9 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	return &IsolatedCopy{n, &http.Client{Transport: &http.Transport{DialContext: listener.dial, DisableKeepAlives: true, DisableCompression: true}}}, nil
 }
 
-// serves reports whether the requests to a fabric need this one: it is that fabric, or has the users of the planet or the tenant.
+// serves reports whether the requests to a fabric need this one: it is that fabric or its parent, or has the users of the planet or the tenant.
 func (g registration) serves(name fabricName) bool {
-	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == systemID)
+	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == refOf(name.tenant, name.name).Fabric || g.Name == systemID)
 }
 
 // fabricFilter leaves out the other fabrics of a snapshot, so that their chunks are not downloaded.
@@ -106,6 +107,9 @@ func (r registry) keepOnly(name fabricName) (location string, err error) {
 			return "", err
 		}
 		found = found || name == fabricName{reg.Tenant, reg.Name}
+	}
+	if ref := refOf(name.tenant, name.name); !found && ref.Region != "" {
+		return "", fmt.Errorf("the backup has no region %s of the fabric %s: use the backup of one of its members", ref.Region, ref.Fabric)
 	}
 	if !found {
 		return "", fmt.Errorf("the backup has no fabric %s of the tenant %s: use another time, or the backup of a location that had it", name.name, name.tenant)

@@ -41,8 +41,8 @@ type Restorer struct {
 	// OnRegion, if set, receives each region of the backup.
 	OnRegion func(RestoredRegion)
 
-	filter         backup.Filter // of the keys of Plan
-	withoutRegions bool          // they will not be served, and the filter may have left out parts of them
+	filter   backup.Filter // of the keys of Plan
+	isolated *fabricName   // the fabric or region of an IsolatedCopy; the filter may have left out parts of the others
 }
 
 // withoutLostAndFound removes the folder that the file system keeps in every mount point.
@@ -162,7 +162,7 @@ func (r Restorer) markRestored(ctx context.Context, data string) error {
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil && !r.withoutRegions {
+	if err = errors.Join(r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil {
 		err = r.applyErasures(ctx, db, data)
 	}
 	return errors.Join(err, db.Close())

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -43,12 +44,12 @@ type restoredRegion struct {
 	core *fabric.Core
 }
 
-// regionsIn returns the regions whose data a store has.
-func regionsIn(db *pebble.DB, omitted fabricPrefixes) (regions []restoredRegion, err error) {
+// regionsIn returns some of the regions whose data a store has.
+func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restoredRegion, err error) {
 	regs, err := newRegistry(db).fabrics()
 	for _, reg := range regs {
 		parent, name := region.SplitFabric(reg.Name)
-		if name == "" || reg.Self == 0 || omitted[string(layout.Prefix(reg.Number))] {
+		if name == "" || reg.Self == 0 || !wanted(reg) {
 			continue
 		}
 		core, err := fabric.OpenCore(db, fabric.Options{Number: reg.Number, Region: name, Random: env.Real().Rand.Uint64})
@@ -72,25 +73,25 @@ func (g restoredRegion) erased() ([]string, error) {
 
 // applyErasures removes erased data subjects from the regions that go on from the backup, and from the files of the folder.
 func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
-	regions, err := regionsIn(db, nil)
+	regions, err := regionsIn(db, func(reg registration) bool { return r.isolated == nil || reg.serves(*r.isolated) })
 	if err != nil {
 		return err
 	}
 	later, err := r.laterErasures(ctx, slices.DeleteFunc(slices.Clone(regions), func(g restoredRegion) bool {
 		_, listed := r.Erasures[g.name]
-		return listed || g.rejoins()
+		return listed && r.isolated == nil || g.rejoins()
 	}))
 	if err != nil {
 		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
 	}
 	for _, g := range regions {
 		hashes, listed := r.Erasures[g.name]
-		if !listed {
-			hashes, listed = later[g.reg.ID]
+		if newest, found := later[g.reg.ID]; found {
+			hashes, listed = slices.Concat(hashes, newest), true
 		}
 		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), Listed: listed}
 		if !report.Rejoins {
-			if report.Erased, err = g.erase(ctx, folder, hashes); err != nil {
+			if report.Erased, err = g.erase(ctx, folder, hashes, r.isolated != nil); err != nil {
 				return fmt.Errorf("apply the erasures of %s: %w", g.name, err)
 			}
 		}
@@ -110,9 +111,10 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	if err != nil {
 		return nil, err
 	}
-	unwanted, err := prefixesOf(ctx, plan, func(reg registration) bool {
-		return !slices.ContainsFunc(wanted, func(g restoredRegion) bool { return g.reg.ID == reg.ID })
-	})
+	isWanted := func(reg registration) bool {
+		return slices.ContainsFunc(wanted, func(g restoredRegion) bool { return g.reg.ID == reg.ID })
+	}
+	unwanted, err := prefixesOf(ctx, plan, func(reg registration) bool { return !isWanted(reg) })
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +128,7 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	if err := plan.Restore(ctx, db, unwanted.filter, r.Progress); err != nil {
 		return nil, err
 	}
-	regions, err := regionsIn(db, unwanted)
+	regions, err := regionsIn(db, isWanted)
 	later := map[string][]string{}
 	for i := 0; err == nil && i < len(regions); i++ {
 		later[regions[i].reg.ID], err = regions[i].erased()
@@ -143,16 +145,17 @@ func (p fabricPrefixes) filter(first, last []byte) bool {
 	return !p[string(prefix)] || !bytes.HasPrefix(last, prefix)
 }
 
-// erase erases the listed subjects and those whose erasure was under way, and returns how many those are.
-func (g restoredRegion) erase(ctx context.Context, folder string, listed []string) (int, error) {
+// erase erases the listed subjects and those whose erasure was under way, and returns how many those are. A temporary copy
+// may keep them in its files, and the new names of those that had moved.
+func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool) (int, error) {
 	hashes, err := g.erased()
 	hashes = append(hashes, listed...)
 	slices.Sort(hashes)
 	state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
 	hashes = slices.DeleteFunc(slices.Compact(hashes), func(hash string) bool {
-		purged, failure := state.Purged(hash)
+		purged, moved, failure := state.Purged(hash)
 		err = errors.Join(err, failure)
-		return purged
+		return purged && (temporary || !moved)
 	})
 	if state.Close(); err != nil || len(hashes) == 0 {
 		return 0, err
@@ -163,10 +166,10 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 		return 0, err
 	}
 	if err = g.takeOver(ctx, f); err == nil {
-		err = eraseAlone(ctx, f, fabric.Erasure{Subjects: hashes, Now: true})
+		err = eraseAlone(ctx, f, fabric.Erasure{Subjects: hashes, Now: true, Records: mqttstore.Erasers()})
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return 0, err
+	if err = errors.Join(err, f.Close()); err != nil || temporary {
+		return len(hashes), err
 	}
 	return len(hashes), purgeFolder(ctx, g.db, folder, machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes})
 }

@@ -74,8 +74,11 @@ func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err
 	return r.store(put(activePrefix+hash, task{}), put(purgePrefix+hash, struct{}{})), false, nil
 }
 
-// Purged reports whether a subject is erased, and all members have confirmed that.
-func (s *State) Purged(hash string) (bool, error) {
+// Purged reports whether all members have confirmed the purge of a subject, and whether that lives on in another region.
+func (s *State) Purged(hash string) (purged, moved bool, err error) {
 	r, err := s.record(hash)
-	return err == nil && r.erased() && len(r.Confirmed) > 0, err
+	if err != nil {
+		return false, false, err
+	}
+	return len(r.Confirmed) > 0, !r.erased(), nil
 }

@@ -34,7 +34,8 @@ backup is refused. An encrypted one needs its key.
 The backup is a folder or s3://BUCKET/PATH. From the latter, --at restores the state of any time that the backup covers.
 ` + bucketHelp + `
 
-With --collection in place of --data, one collection goes back into the running planet at --url, with its indexes, schema and promises.`
+With --collection in place of --data, one collection goes back into the running planet at --url, with its indexes, schema and promises.
+A placed collection goes back one --data-region at a time, without the data subjects that were erased or have moved.`
 
 func (a *app) restoreCommand() *cobra.Command {
 	var o restoreFlags

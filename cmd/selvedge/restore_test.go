@@ -72,6 +72,30 @@ func TestRestoreBringsSealsBack(t *testing.T) {
 	l.send(t, `PATCH /document/copy/sold {"views":1}`)
 }
 
+func TestRestoreOfARegionLeavesOutClosedSubjects(t *testing.T) {
+	t.Parallel()
+	l := startExportLocation(t)
+	l.send(t, `POST /regions {"name":"eu","locations":["fra"]}`, `POST /regions {"name":"us","locations":["fra"]}`,
+		`POST /collection {"name":"global"}`, `POST /collection {"name":"people","placement":{"by":"_key"}}`,
+		`POST /document/people [{"_key":"eu:erased"},{"_key":"eu:moved"},{"_key":"eu:kept"},{"_key":"us:other"}]`)
+	folder := filepath.Join(t.TempDir(), "backup")
+	l.command(t, "backup", folder).want(t, exitDone)
+	l.command(t, "erase", "eu:erased").want(t, exitDone)
+	l.command(t, "move", "eu:moved", "--to", "us").want(t, exitDone)
+	restore := func(args string) result {
+		return l.command(t, append([]string{"restore", folder, "--collection", "people"}, strings.Fields(args)...)...)
+	}
+	restore("--overwrite").want(t, exitFailed, "--data-region")
+	restore("--data-region eu --replace").want(t, exitUsage, "all regions")
+	restore("--data-region eu --as global --overwrite --rows-only").want(t, exitFailed, "not a placed collection")
+	restore("--data-region eu --as copy --rows-only").want(t, exitFailed, "not a placed collection")
+	r := restore("--data-region eu --as copy")
+	if r.want(t, exitDone, "imported 1, skipped 0"); !strings.Contains(r.err, "left out: 2") {
+		t.Errorf("the subjects are not counted: %s", r.err)
+	}
+	l.send(t, `GET /document/copy/eu:kept`)
+}
+
 func TestRestoreReadsTheCallersTenant(t *testing.T) {
 	t.Parallel()
 	l := startExportLocation(t)

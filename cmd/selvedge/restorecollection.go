@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
@@ -23,6 +24,8 @@ type recoveryFlags struct {
 	name, target, tenant, onError string
 	replace, overwrite, rowsOnly  bool
 	confirmation                  confirmation
+	region                        string
+	leftOut                       int // data subjects of the region
 }
 
 func (o *recoveryFlags) add(c *cobra.Command) {
@@ -30,6 +33,7 @@ func (o *recoveryFlags) add(c *cobra.Command) {
 	f.StringVar(&o.name, "collection", "", "restore only this collection of --fabric, into the running planet")
 	f.StringVar(&o.target, "as", "", "name of the restored collection (default: its own)")
 	f.StringVar(&o.tenant, "tenant", "", "refuse the restore unless the credentials belong to this tenant")
+	f.StringVar(&o.region, "data-region", "", "region of the fabric whose rows of a placed collection to restore")
 	f.BoolVar(&o.replace, "replace", false, "drop the collection first if it exists")
 	f.BoolVar(&o.overwrite, "overwrite", false, "write the documents into the collection if it exists, and keep those with other keys")
 	f.BoolVar(&o.rowsOnly, "rows-only", false, "restore the documents without the definition")
@@ -41,22 +45,27 @@ func (o *recoveryFlags) check(cmd *cobra.Command) error {
 	switch {
 	case o.name == "":
 		return refuseFlags(cmd, "belongs to --collection", "as", "tenant", "replace", "overwrite", "rows-only", "on-error", "yes",
-			"url", "api-key", "user", "password", "ca", "fabric", "context")
+			"url", "api-key", "user", "password", "ca", "fabric", "context", "data-region")
+	case o.replace && o.region != "":
+		return usagef("--replace would drop the rows of all regions: empty this one with selvedge collection truncate --region, then use --overwrite")
+	case o.region == "" && cmd.Flags().Changed("erasures"):
+		return usagef("with --collection, --erasures needs --data-region")
 	case o.replace && (o.overwrite || o.rowsOnly):
 		return usagef("--replace contradicts --overwrite and --rows-only")
 	case o.onError != "stop" && o.onError != "skip":
 		return usagef("--on-error %q: want stop or skip", o.onError)
 	}
 	o.target = cmp.Or(o.target, o.name)
-	return refuseFlags(cmd, "belongs to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log", "erasures")
+	return refuseFlags(cmd, "belongs to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log")
 }
 
 func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error {
+	a.flags.region = o.region
 	planet, err := a.connect(true)
 	if err != nil {
 		return err
 	}
-	tenant, err := callerTenant(ctx, a, planet)
+	tenant, err := callerTenant(ctx, a, planet.InRegion(""))
 	if err != nil {
 		return fmt.Errorf("find the caller's tenant: %w", err)
 	}
@@ -68,6 +77,9 @@ func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error 
 	if err == nil && exists && o.replace {
 		err = o.confirmation.ask(ctx, a, fmt.Sprintf("Drop %s in the fabric %s of the tenant %s at every location, and restore it from the backup?",
 			o.target, planet.FabricName(), tenant))
+	}
+	if err == nil && o.region != "" {
+		err = o.leaveOutClosed(ctx, planet, &r)
 	}
 	if err != nil {
 		return err
@@ -87,11 +99,16 @@ func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error 
 
 // checkTarget refuses an existing collection unless the flags say what to do with it.
 func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) (exists bool, err error) {
-	existing, err := planet.Collection(ctx, o.target)
-	switch {
-	case client.NumOf(err) == client.NumCollectionNotFound:
+	existing, err := planet.InRegion("").Collection(ctx, o.target)
+	switch missing := client.NumOf(err) == client.NumCollectionNotFound; {
+	case o.region != "" && (missing && o.rowsOnly || err == nil && existing.Placement == nil):
+		return !missing, advise(fmt.Errorf("%s is not a placed collection, so its rows would not stay in region %s", o.target, o.region),
+			"restore into a placed collection, or into a new one without --rows-only; a global collection needs no --data-region")
+	case missing:
 		return false, nil
-	case err == nil && existing.Placement != nil && (o.replace || o.target == o.name):
+	case err == nil && o.region != "" && !o.overwrite:
+		return true, advise(fmt.Errorf("the collection %s exists", o.target), "--as NAME restores beside it, and --overwrite writes the region's documents into it")
+	case err == nil && o.region == "" && existing.Placement != nil && (o.replace || o.target == o.name):
 		return true, placedRestoreError(o.target)
 	case err == nil && !o.replace && !o.overwrite:
 		return true, advise(fmt.Errorf("the collection %s exists", o.target),
@@ -107,10 +124,27 @@ func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) 
 	return true, err
 }
 
-// placedRestoreError refuses a placed collection, because the backup of one location may have only some of its regions.
+// placedRestoreError refuses a placed collection without a region, because the backup of one location may have only some of its regions.
 func placedRestoreError(name string) error {
-	return advise(fmt.Errorf("the rows of %s are stored in regions, so --collection cannot restore it", name),
-		"restore a member's backup with --data, --alone and --erasures, start it apart from the planet, and export the collection from there")
+	return advise(fmt.Errorf("the rows of %s are stored in regions", name),
+		"restore each with --data-region, from the backup of one of its members")
+}
+
+// leaveOutClosed adds the names that the running region has closed to the erasures of a restore.
+func (o *recoveryFlags) leaveOutClosed(ctx context.Context, planet *client.Client, r *node.Restorer) error {
+	name := node.RegionName{Tenant: o.tenant, Fabric: planet.FabricName(), Region: o.region}
+	if _, listed := r.Erasures[name]; !listed && len(r.Erasures) > 0 {
+		return usagef("--erasures has no list for %s", name)
+	}
+	list, err := client.Subjects{Client: planet}.Erasures(ctx, o.region)
+	if err != nil {
+		return fmt.Errorf("list the erasures of region %s: %w", o.region, err)
+	}
+	for _, closed := range list.Records {
+		r.Erasures[name] = append(r.Erasures[name], closed.Record)
+	}
+	r.OnRegion = func(g node.RestoredRegion) { o.leftOut = g.Erased }
+	return nil
 }
 
 func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, error) {
@@ -135,7 +169,11 @@ func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, e
 func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
 	bar := progress.OfBytes(a.err, "read")
 	r.Progress = bar.Set
-	isolated, err := r.OpenIsolated(ctx, o.tenant, fabric)
+	scope := fabric
+	if o.region != "" {
+		scope = region.FabricName(fabric, o.region)
+	}
+	isolated, err := r.OpenIsolated(ctx, o.tenant, scope)
 	if bar.Close(); err != nil {
 		return err
 	}
@@ -144,9 +182,15 @@ func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fa
 	if err != nil {
 		return err
 	}
-	described, err := source.Collection(ctx, o.name)
-	if err == nil && described.Placement != nil {
+	switch described, err := source.Collection(ctx, o.name); {
+	case err != nil: // the export reports it
+	case described.Placement != nil && o.region == "":
 		return placedRestoreError(o.name)
+	case described.Placement == nil && o.region != "":
+		return usagef("%s is a global collection in the backup: leave --data-region out", o.name)
+	case o.region != "":
+		source = source.InRegion(o.region)
+		fmt.Fprintf(a.err, "erased or moved data subjects that are left out: %d\n", o.leftOut)
 	}
 	err = a.export(ctx, source, o.name, &exportFlags{out: file, format: rowfile.JSONL, definition: file + definitionSuffix, temporary: true})
 	if client.NumOf(err) == client.NumCollectionNotFound {
@@ -187,9 +231,9 @@ func (o *recoveryFlags) load(ctx context.Context, a *app, planet *client.Client,
 	}
 	if err != nil {
 		flag := "--replace"
-		if _, series := definition.Collection.Properties["timeseries"]; series && o.rowsOnly {
-			flag = "--as and a new name, since --rows-only would append the points again"
-		} else if !series && (exists && o.overwrite || o.rowsOnly) {
+		if _, series := definition.Collection.Properties["timeseries"]; series && (o.rowsOnly || o.region != "") {
+			flag = "--as and a new name, so that the points are not appended again"
+		} else if !series && (exists && o.overwrite || o.rowsOnly || o.region != "") {
 			flag = "--overwrite"
 		}
 		fmt.Fprintf(a.err, "warning: the restore of %s may be incomplete; when the error below is corrected, repeat the command with %s\n", o.target, flag)
