@@ -3,6 +3,7 @@ package fabric
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"slices"
 	"strconv"
 	"sync/atomic"
 
@@ -102,4 +103,26 @@ func (f *Fabric) NewKey(collection string) (string, error) {
 		return "", err.in(collection, "")
 	}
 	return key, nil
+}
+
+// generateStrongKeys chooses the keys of new strong documents in advance. A commit is prepared again once it has fetched the home of a
+// key, so a new key for each attempt would never be at home.
+func (t *Transaction) generateStrongKeys(f *Fabric) {
+	cloned := false
+	for i := range t.Writes {
+		w := &t.Writes[i]
+		if w.Key != "" || w.Fresh != "" {
+			continue
+		}
+		if coll, ok := f.Collection(w.Collection); !ok || !coll.Promises.Strong() {
+			continue
+		}
+		if _, named := w.Document.Get("_key"); named {
+			continue
+		}
+		if !cloned {
+			t.Writes, cloned = slices.Clone(t.Writes), true
+		}
+		t.Writes[i].Fresh, _ = f.NewKey(w.Collection) // without a key, preparing reports the error
+	}
 }

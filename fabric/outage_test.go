@@ -157,3 +157,16 @@ func TestWaitForEvictedHomeEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestGeneratedKeyFetchesOneHome(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*oneWay)
+		defer cancel()
+		if _, err := all[1].Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", "", parse(t, `{}`))}}); err != nil {
+			t.Error(err)
+		}
+	})
+}
