@@ -35,8 +35,9 @@ type ErasureReceipt struct {
 // ErasurePart is the part of a receipt for one name of the subject.
 type ErasurePart struct {
 	Region        string                `json:"region"`
-	Record        string                `json:"record"` // the hash of the name
-	State         string                `json:"state"`  // pending, removing, purging, purged or dropped
+	Record        string                `json:"record"`    // the hash of the name
+	State         string                `json:"state"`     // pending, removing, purging, purged or dropped
+	Documents     int                   `json:"documents"` // that the name had when it was erased
 	Confirmations []ErasureConfirmation `json:"confirmations,omitempty"`
 	Waiting       []string              `json:"waiting,omitempty"` // members that have not confirmed
 	Evicted       []string              `json:"evicted,omitempty"` // former members, which cannot confirm

@@ -23,6 +23,7 @@ const (
 type Part struct {
 	Link
 	State         string         `json:"state"`
+	Documents     int            `json:"documents"` // that the name had when it was erased
 	Confirmations []Confirmation `json:"confirmations,omitempty"`
 	Waiting       []string       `json:"waiting,omitempty"` // members that have not confirmed
 	Evicted       []string       `json:"evicted,omitempty"` // former members, which cannot confirm
@@ -45,7 +46,7 @@ func (s *State) Part(hash string) (Part, error) {
 	if err != nil {
 		return Part{}, err
 	}
-	p := Part{Link: Link{s.region, hash}, State: Pending, Problem: r.Problem, Links: r.Links, Next: r.Next, Absent: r.rev == ""}
+	p := Part{Link: Link{s.region, hash}, State: Pending, Documents: r.Documents, Problem: r.Problem, Links: r.Links, Next: r.Next, Absent: r.rev == ""}
 	if r.State == region.Closed {
 		p.NextName = r.To
 	}

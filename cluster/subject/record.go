@@ -47,10 +47,11 @@ type record struct {
 	Problem string `json:"problem,omitempty"` // why the last step failed
 
 	ClosedMs  int64          `json:"closed,omitempty"`
-	Now       bool           `json:"now,omitempty"`      // the purge does not wait for the history
-	Notified  bool           `json:"notified,omitempty"` // the Links know of the erasure, and of Now
-	Removed   bool           `json:"removed,omitempty"`  // documents and name are gone
-	Round     int            `json:"round,omitempty"`    // of purges
+	Documents int            `json:"documents,omitempty"` // that the name had when it was erased
+	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the history
+	Notified  bool           `json:"notified,omitempty"`  // the Links know of the erasure, and of Now
+	Removed   bool           `json:"removed,omitempty"`   // documents and name are gone
+	Round     int            `json:"round,omitempty"`     // of purges
 	Confirmed []Confirmation `json:"confirmed,omitempty"`
 
 	hash  string

@@ -66,6 +66,9 @@ func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err
 	}
 	if !r.erased() {
 		r.State, r.To, r.Refusal, r.ClosedMs = region.Closed, "", "", b.WallMs
+		if r.Documents, err = countDocuments(s.view, name); err != nil {
+			return nil, false, err
+		}
 	}
 	if len(writes) > 0 {
 		return r.store(writes...), true, nil

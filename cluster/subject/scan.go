@@ -61,6 +61,14 @@ func eachStored(v *fabric.View, c *fabric.Collection, name string, visit func(ke
 	return scan(v, storeKey(name+":"), layout.End(storeKey(name+":")), stored)
 }
 
+// countDocuments returns how many documents a subject has. The name may be empty.
+func countDocuments(v *fabric.View, name string) (count int, err error) {
+	for _, c := range placedCollections(v) {
+		err = errors.Join(err, eachStored(v, c, name, func(string) error { count++; return nil }))
+	}
+	return count, err
+}
+
 // findName returns the name with a hash, or "" if no key has it. It reads all keys of the region.
 func findName(v *fabric.View, hash string) (name string, err error) {
 	for _, c := range placedCollections(v) {

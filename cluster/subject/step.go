@@ -119,6 +119,9 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	case !r.erased() || r.Version == 0: // a restore writes records without a version
 		if r.State != region.Closed {
 			t.Name = e.Name
+			if r.Documents, err = countDocuments(s.view, e.Name); err != nil {
+				return nil, err
+			}
 		}
 		r.State, r.To, r.ClosedMs, r.Refusal = region.Closed, "", s.wallMs, ""
 		r.Round, r.Confirmed = r.Round+1, nil

@@ -106,7 +106,7 @@ func TestRefusedMovesLeaveTheSubjectOpen(t *testing.T) {
 		w.check(w.eu.write(`orders eu:ana2:1 {"of":"eu:ana2","gift":"eu:ana"}`))
 		w.wantNotMoved("eu:ana", "refers to it in orders")
 
-		if r := w.erase("eu:ana", true); !r.Complete || len(r.Regions) != 3 {
+		if r := w.erase("eu:ana", true); !r.Complete || len(r.Regions) != 3 || r.Regions[0].Documents != 3 {
 			w.Fatalf("%+v", r)
 		}
 		w.eu.want(`orders eu:ana2:1 {"gift":null,"of":"eu:ana2"}`, ana2)

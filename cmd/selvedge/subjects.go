@@ -119,12 +119,17 @@ func (s *subjectCommands) erase(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("erasing %s: %w", args[0], err)
 	}
+	if parts := receipt.Regions; len(parts) == 1 && parts[0].Documents == 0 && parts[0].Problem == "" {
+		s.report("warning: " + args[0] + " had no documents; unless it had only messages or points, check the spelling")
+	}
 	return s.app.print(receipt, func(w io.Writer) { s.printReceipt(w, receipt) })
 }
 
 func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 	t := &table{head: []string{"REGION", "RECORD", "LOCATION", "STATE"}}
+	documents := 0
 	for _, p := range r.Regions {
+		documents += p.Documents
 		for _, c := range p.Confirmations {
 			t.add(p.Region, p.Record, c.Location, "purged at "+time.UnixMilli(c.At).UTC().Format(time.RFC3339))
 		}
@@ -139,6 +144,7 @@ func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 		}
 	}
 	t.print(w)
+	fmt.Fprintf(w, "Documents of the subject: %d\n", documents)
 	if r.Complete {
 		fmt.Fprintln(w, "The receipt is complete.")
 		return

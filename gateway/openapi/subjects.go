@@ -2,7 +2,7 @@ package openapi
 
 const (
 	moveReply    = `{...Ok, result: {id: string, complete: boolean, movedTo?: string, problem?: string}}`
-	receiptReply = `{...Ok, result: {complete: boolean, regions: [{region: string, record: string, state: string, ` +
+	receiptReply = `{...Ok, result: {complete: boolean, regions: [{region: string, record: string, state: string, documents: integer, ` +
 		`confirmations?: [{location: string, at: integer}], waiting?: [string], evicted?: [string], problem?: string}]}}`
 )
 
