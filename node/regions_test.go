@@ -35,6 +35,7 @@ func TestRegions(t *testing.T) {
 	run("compute functions", regionsFunctions)
 	run("compute subjects", regionsRunnersAndSubjects)
 	run("apply", regionsApply)
+	run("openapi", regionsOpenAPI)
 	run("calls", regionsCalls)
 	run("definitions", regionsDefinitions)
 	run("unplaced", regionsUnplaced)

@@ -491,12 +491,12 @@ func (w *world) send(t testing.TB, method, path, body string, header ...string) 
 }
 
 // TestMain asks, when all tests ran, that every operation of the OpenAPI document was answered in them. Streams do not go
-// through send, and what needs a provider of accounts or a mail server is tested in other packages.
+// through send, and what needs a provider of accounts, a mail server or real regions is tested in other packages.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	elsewhere := []string{"followChanges: GET /changes", "followMesh: GET /mesh/live", "followQuery: GET /live", "followLongQuery: POST /live", "endSignIn: GET /_open/oidc/callback",
 		"signUp: POST /_open/sign-up", "confirmSignUp: POST /_open/sign-up/confirm"}
-	unseen := slices.DeleteFunc(described.Unseen(), func(s string) bool { return slices.Contains(elsewhere, s) })
+	unseen := slices.DeleteFunc(described.Unseen(), func(s string) bool { return slices.Contains(elsewhere, s) || strings.Contains(s, " /regions") })
 	if all := flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""; code == 0 && all && len(unseen) > 0 {
 		fmt.Fprintf(os.Stderr, "FAIL: described in the OpenAPI document and never answered:\n%s\n", strings.Join(unseen, "\n"))
 		code = 1

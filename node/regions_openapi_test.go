@@ -1,0 +1,37 @@
+package node_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
+)
+
+// regionsOpenAPI checks the routes that need real locations against the OpenAPI document.
+func regionsOpenAPI(t *testing.T, p *regionPlanet) {
+	f := p.fabric(t, "described", euAndUS("forward")...)
+	described, err := conform.New()
+	f.must(err)
+	send := func(method, path, body string) {
+		reply := f.send("fra", method, path, body)
+		f.must(described.Check(conform.Exchange{Method: method, URL: "/_fabric/described/_api" + path, Body: []byte(body), Status: reply.status, Answer: []byte(reply.body)}))
+		if reply.status >= 400 {
+			t.Fatalf("%s %s: %s", method, path, reply.body)
+		}
+	}
+	send("POST", "/regions", `{"name":"de","locations":["fra"]}`)
+	send("PATCH", "/regions/de", `{"outside":"aggregates"}`)
+	send("GET", "/regions/de", "")
+	send("DELETE", "/regions/de", "")
+	send("POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
+	send("GET", "/regions", "")
+	send("POST", "/document/people", `{"_key":"ana","region":"eu"}`)
+	send("POST", "/regions/eu/moves", `{"subject":"eu:ana","to":"us"}`)
+	send("POST", "/regions/eu/erasures", `{"subject":"eu:bob"}`)
+	send("GET", "/regions/eu/erasures", "")
+	for _, operation := range described.Unseen() {
+		if strings.Contains(operation, " /regions") {
+			t.Errorf("never answered: %s", operation)
+		}
+	}
+}
