@@ -332,13 +332,17 @@ func (a *app) collectionTruncateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sure.ask(cmd.Context(), a, "Remove all documents of the collection "+args[0]+" of the fabric "+c.FabricName()+"?"); err != nil {
+			where := ""
+			if a.flags.region != "" {
+				where = " in region " + a.flags.region
+			}
+			if err := sure.ask(cmd.Context(), a, "Remove all documents of the collection "+args[0]+" of the fabric "+c.FabricName()+where+"?"); err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
 			if err := a.truncate(cmd.Context(), c, args[0]); err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
-			return a.done(map[string]any{"truncated": args[0]}, "%s is empty", args[0])
+			return a.done(map[string]any{"truncated": args[0]}, "%s is empty%s", args[0], where)
 		},
 	}))
 }

@@ -219,6 +219,9 @@ func (a *app) connect(sessionless bool) (*client.Client, error) {
 
 // connectWith does so with what the configuration says about how to call.
 func (a *app) connectWith(how client.Config) (*client.Client, error) {
+	if a.cmd != nil && takesRegion(a.cmd) && a.cmd.Flags().Changed("region") && a.flags.region == "" { // an unset variable must not select all regions
+		return nil, usagef("--region is empty: name a region, or leave the flag out")
+	}
 	cfg, ca, err := a.settings()
 	if err != nil {
 		return nil, err
