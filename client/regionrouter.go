@@ -98,7 +98,7 @@ func createsPlaced(path string) bool {
 
 // regionIn returns the one region of the call, or "".
 func (r routedCall) regionIn(table *regionTable) string {
-	if r.client.region != "" || table == nil {
+	if r.client.region != "" || !table.hasDetours() {
 		return r.client.region
 	}
 	if regions, _ := table.regionsOf(r.call); len(slices.Compact(regions)) == 1 {
@@ -132,8 +132,10 @@ func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 		return nil, err
 	}
 	original := routedCall{new(*r.call), c}
-	if regions, bodies := table.regionsOf(r.call); len(bodies) > 0 && len(table.members) > 0 {
-		return original.writeParts(ctx, table, regions, bodies, nil)
+	if table.hasDetours() {
+		if regions, bodies := table.regionsOf(r.call); len(bodies) > 0 {
+			return original.writeParts(ctx, table, regions, bodies, nil)
+		}
 	}
 	items, err := c.writeMany(ctx, r.call)
 	if err != nil || !slices.ContainsFunc(items, outsideRegion) {

@@ -108,6 +108,9 @@ func (l *locations) sameAs(other *locations) bool {
 	return l != nil && slices.Equal(slices.Sorted(slices.Values(l.list)), slices.Sorted(slices.Values(other.list)))
 }
 
+// hasDetours reports whether any call can need another location. If none can, no body has to be parsed. The table may be nil.
+func (t *regionTable) hasDetours() bool { return t != nil && len(t.members) > 0 }
+
 // regionsOf returns the region of each row that a call names, or "" where it cannot tell. For a body that is an array it also
 // returns the items. The table may be nil.
 func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMessage) {
