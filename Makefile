@@ -122,7 +122,7 @@ stress: build
 # Left to `make test` are tests that take long here and have one goroutine, or many that do what those of other tests do: they break a store at each point in turn,
 # ask one request after the other, measure memory, or compare random runs with a model.
 UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory|KeptIteratorsAgreeWithMemory \
-	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|QueriesSeeWhatIsAllowed|ReferencesTellNothingOfOthers|ContentIsHidden \
+	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|ReadMatrixInRegions|MatrixOfWritesInRegions|QueriesSeeWhatIsAllowed|ReferencesTellNothingOfOthers|ContentIsHidden \
 	|RandomSchedules|RandomSchedulesOverFewLinks|RandomQueriesOverAFabric|RandomQueriesThroughTheEngine|DistinctIsEstimated|Profile|RowsComeInBatches \
 	|PointsConverge|CopiesEndAsTheCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
 	|ChangedSchemaIsTheOneOfTheDocuments|EventsAreTheChanges|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \

@@ -122,8 +122,8 @@ func exampleGroup(c *cobra.Command) string {
 	switch {
 	case slices.Contains([]string{"fn", "pipeline", "stream"}, c.Name()) || c.GroupID == "project":
 		return "compute"
-	case c.Name() == "region": // the examples of the planet remove locations
-		return "data"
+	case slices.Contains([]string{"region", "move", "erase", "erasures"}, c.Name()):
+		return "regions"
 	case c.Name() == "machine":
 		return "machine"
 	case c.GroupID == "data" || !c.HasParent():
@@ -186,6 +186,16 @@ selvedge fabric create shop
 everywhere 'fra, syd, tok'
 `
 
+// regionalCustomer creates the regions eu and us again, with the data subject eu:ana.
+const regionalCustomer = `
+for region in eu us; do
+	selvedge region drop $region --yes || true
+	selvedge region create $region --locations fra
+done
+selvedge collection create customers --place-by region || true
+selvedge put customers/eu:ana '{"region": "eu"}'
+`
+
 // preparations are what the examples of a command need, as lines for a shell that stops at the first failure.
 func preparations() map[string]string {
 	quiet := " >/dev/null 2>&1 || true\n"
@@ -210,6 +220,7 @@ func preparations() map[string]string {
 	averages := program + "selvedge pipeline deploy averages.sql >/dev/null\n"
 	greet := "rm -f greet.js\nselvedge fn init greet >/dev/null\nselvedge fn deploy greet.js >/dev/null\nselvedge fn call greet >/dev/null\n"
 	return map[string]string{
+		"move": regionalCustomer, "erase": regionalCustomer, "erasures": shop + "selvedge region create eu --locations fra --fabric shop",
 		"apply":    "selvedge init notes",
 		"pipeline": program, "pipeline deploy": program, "pipeline show": averages, "pipeline move": averages, "pipeline drop": averages,
 		"fn": "rm -f greet.js", "fn init": "rm -f greet.js", "fn deploy": greet + "selvedge stream create arrivals" + quiet, "fn logs": greet,
@@ -239,7 +250,7 @@ func preparations() map[string]string {
 		"restore": "rm -rf fra-2026-01-31\nselvedge backup ./fra-2026-01-31 >/dev/null", "user": user, "user create": user,
 		"role": ana, "role get": clerk, "role remove": "selvedge user roles ana --unlimited" + quiet + clerk, "user roles": ana,
 		"issuer": auth0, "issuer set": auth0, "issuer remove": auth0 + "selvedge issuer set auth0 auth0.json" + quiet,
-		"region create": "selvedge region drop eu --yes", "region list": "selvedge region create eu --locations fra",
+		"region": "selvedge region drop eu --yes" + quiet, "region create": "selvedge region drop eu --yes", "region list": "selvedge region create eu --locations fra",
 		"key roles":     "selvedge key create deploy >/dev/null 2>&1 || true",
 		"user password": user + "selvedge user create ana < password.txt >/dev/null", "user remove": user + "selvedge user create ana < password.txt >/dev/null",
 		"tenant": acme, "tenant create": tenants, "tenant show": acme, "tenant set": acme, "tenant drop": acme,

@@ -20,7 +20,7 @@ export class KeyValues<T = unknown> {
   }
 
   /** create creates the collection. It returns false if the collection existed. With `expiration`, entries may expire. */
-  async create({ expiration = false, placement }: { expiration?: boolean | undefined, placement?: Placement } = {}): Promise<boolean> {
+  async create({ expiration = false, placement = undefined as Placement | undefined } = {}): Promise<boolean> {
     const call: Call = { method: 'POST', path: this.kv, query: { expiration }, body: placement && { placement }, repeat: 'safe' }
     return unless(this.core.create(call, placement), [1207], false)
   }
