@@ -127,7 +127,7 @@ UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory
 	|PointsConverge|CopiesEndAsTheCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
 	|ChangedSchemaIsTheOneOfTheDocuments|EventsAreTheChanges|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
 	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|AwayForAMonth|ClaimsGetIntoALoop|BatchesAndJobsAreLimited|PagesForBrowsers \
-	|MachinesGrowAndShrinkALocation|MachineRecoversFromItsDisk|MachinesAvoidWrongClocksAndLeaveTogether|MachineAlerts|RandomFaults|CheckersCatchMutants \
+	|MachinesGrowAndShrinkALocation|MachineRecoversFromItsDisk|MachinesAvoidWrongClocksAndLeaveTogether|MachineAlerts|EveryMachineIsPurgedBeforeTheReceipt|RegionalRequestsFindTheirMachine|RandomFaults|CheckersCatchMutants \
 	|ReadMatrixHasEveryDerivedStream|ReadMatrixHasEveryPath|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestRegions runs its subtests in parallel on one planet. Each has a fabric of its own, and none cuts a link.
+// TestRegions runs its subtests on one planet. Each has a fabric of its own, and none cuts a link.
 func TestRegions(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t)
@@ -24,12 +24,13 @@ func TestRegions(t *testing.T) {
 			test(t, p)
 		})
 	}
+	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
+	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
+	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
 	run("settings", regionsSettings)
 	run("routing", regionsRouting)
-	run("purge", regionsPurge)
 	run("spread", regionsSpread)
 	run("spread refused", regionsSpreadRefused)
-	run("subjects", regionsSubjects)
 	run("compute totals", regionsTotals)
 	run("compute rows", regionsDerivedRows)
 	run("compute functions", regionsFunctions)
@@ -127,7 +128,7 @@ func (f regionFabric) open(location, region string) *fabric.Fabric {
 // client returns root's client of the parent at one location.
 func (f regionFabric) client(location string) *client.Client {
 	f.t.Helper()
-	c, err := client.New(client.Config{URL: f.planet.Node(location).URL(), APIKey: key, Fabric: f.name})
+	c, err := client.New(client.Config{URL: f.planet.Node(location).URL(), APIKey: key, Fabric: f.name, Deadline: patience})
 	f.must(err)
 	f.t.Cleanup(c.CloseIdle)
 	return c
@@ -160,6 +161,7 @@ func (f regionFabric) send(location, method, path, body string, header ...string
 	f.must(err)
 	request.Close = true
 	request.Header.Set("Authorization", "apikey "+key)
+	request.Header.Set("Selvedge-Deadline", patience.String())
 	for i := 0; i < len(header); i += 2 {
 		request.Header.Set(header[i], header[i+1])
 	}
