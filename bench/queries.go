@@ -272,13 +272,16 @@ func index(s *api.Service, name string, x api.IndexRequest) error {
 	return err
 }
 
-// load makes a collection and writes n documents, many with one call.
+// load makes a collection and writes n documents, many with one call. It keeps those of an earlier run on the same folder.
 func load(s *api.Service, name string, kind uint8, n int, document func(i int) (value.Value, error)) error {
 	c, err := begin(s)
 	if err != nil {
 		return err
 	}
 	ctx := context.Background()
+	if _, stored, err := s.Count(ctx, c, name); err == nil && stored == int64(n) {
+		return nil
+	}
 	if _, err := s.CreateCollection(ctx, c, api.CollectionRequest{Name: name, Type: kind}); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-# Starts a PostgreSQL cluster of its own on loopback; sourced after lib.sh, not run.
+# Starts a PostgreSQL cluster of its own on loopback; sourced after lib.sh, not run. postgres_settings may hold more lines of its configuration.
 bin=${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}
 as=()
 [ "$(id -u)" -eq 0 ] && as=(runuser -u postgres --)
@@ -11,13 +11,13 @@ start_postgres() {
 	stopped+=("$postgres_pid")
 }
 
-psql() { "$bin/psql" -X -q -A -t -h 127.0.0.1 -p "$pg_port" -U bench postgres "$@"; }
+psql() { "$bin/psql" -X -q -A -t -v ON_ERROR_STOP=1 -h 127.0.0.1 -p "$pg_port" -U bench postgres "$@"; }
 
 pg=$work/postgres
-pg_port=$(free_port 15432)
+pg_port=$(free_port $((first_port + 50)))
 mkdir "$pg"
 [ "${#as[@]}" -gt 0 ] && chown postgres "$pg"
-"${as[@]}" "$bin/initdb" -D "$pg" -U bench --auth=trust --encoding=UTF8 --no-locale >/dev/null
+"${as[@]}" "$bin/initdb" -D "$pg" -U bench --auth=trust --encoding=UTF8 --no-locale --no-sync >/dev/null
 cat >>"$pg/postgresql.conf" <<CONF
 listen_addresses = '127.0.0.1'
 port = $pg_port
@@ -25,6 +25,8 @@ unix_socket_directories = ''
 max_connections = 200
 shared_buffers = 512MB
 max_wal_size = 4GB
+${postgres_settings:-}
 CONF
 start_postgres
+note PostgreSQL "$("$bin/postgres" --version)"
 settings=$(psql -c "SELECT string_agg(name || '=' || setting, ' ' ORDER BY name) FROM pg_settings WHERE name IN ('fsync','synchronous_commit','full_page_writes','wal_sync_method','shared_buffers','max_wal_size')")

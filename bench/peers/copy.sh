@@ -48,12 +48,12 @@ report() {
 
 run_import() {
 	local counted
-	start_location "$work/location" "$(free_port 28600)"
+	start_location "$work/location" "$(free_port "$first_port")"
 	api POST /collection '{"name":"people"}' >/dev/null
 	timed "$location_pid" "$program" import "$work/rows.csv" --to people --types auto --quiet --url "$location_url" --api-key "$key"
 	figures+=",\"server_peak_mib\":$(peak_mib "$location_pid")"
 	end_hard "$location_pid"
-	start_location "$work/location" "$(free_port 28600)"
+	start_location "$work/location" "$(free_port "$first_port")"
 	counted=$(api GET /collection/people/count | grep -o '"count":[0-9]*' | cut -d: -f2)
 	end_hard "$location_pid"
 	rm -rf "$work/location"

@@ -5,12 +5,7 @@
 # BENCH_EVENTS: events of the keyed job (3000000); Nexmark has a third as many. Flink warms up on a quarter of them before each job.
 . "$(dirname "$0")/lib.sh"
 events=${BENCH_EVENTS:-3000000} keys=1000000
-
-if [ -z "${FLINK_LIB:-}" ]; then
-	command -v micromamba >/dev/null || { echo 'install micromamba, or set FLINK_LIB to the lib folder of Flink 2.2' >&2; exit 1; }
-	micromamba create -y -q -p "$work/flink" -c conda-forge --no-deps apache-flink-libraries=2.2.0 >&2
-	FLINK_LIB=$(dirname "$(find "$work/flink" -name 'flink-dist-*.jar')")
-fi
+find_flink
 
 cd "$work"
 "$program" bench event-files --data warm-up --keys $keys --documents $((events / 4)) >/dev/null

@@ -6,11 +6,10 @@
 source "$(dirname "$0")/lib.sh"
 rounds=${1:-3}
 messages=${BENCH_MESSAGES:-1000000}
-# A module of its own, below testdata so that the tools of the main module pass it over.
-(cd "$here/testdata/jetstream" && "${GO:-go}" build -o "$work/jetstream" .)
+build_driver testdata/jetstream
 cd "$work"
-jetstream() { say "$(./jetstream -data "$work" -duration "${seconds}s" -warmup "${warmup}s" -messages "$messages" "$@")"; }
-selvedge() { say "$("$program" bench "$@" --duration "${seconds}s" --warmup "${warmup}s" --documents "$messages" --writers 16)"; }
+jetstream() { "$tools/jetstream" -data "$work" -duration "${seconds}s" -warmup "${warmup}s" -messages "$messages" "$@" | tee -a "$results"; }
+selvedge() { "$program" bench "$@" --duration "${seconds}s" --warmup "${warmup}s" --documents "$messages" --writers 16 | tee -a "$results"; }
 
 for _ in $(seq "$rounds"); do
 	selvedge publish

@@ -1,13 +1,16 @@
 # Shared by the comparisons; sourced, not run.
 set -euo pipefail
 
-program=${PROGRAM:?path of the selvedge binary}
-results=${RESULTS:?file that takes a line of JSON per run}
+program=$(realpath "${PROGRAM:?path of the selvedge binary}")
+results=$(realpath -s "${RESULTS:?file that takes a line of JSON per run}")
 seconds=${BENCH_SECONDS:-30}
 warmup=${BENCH_WARMUP:-10}
 writers=${BENCH_WRITERS:-64}
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 key=demo.root.secret
+first_port=${BENCH_PORT:-18400}
+# shellcheck source=tools.sh
+source "$here/tools.sh"
 
 # Everything lies in one folder on one file system, which must be a disk.
 work=$(mktemp -d -p "${BENCH_DIR:-/var/tmp}" selvedge-bench-XXXXXX)
@@ -22,13 +25,19 @@ stopped=()
 finish() {
 	local pid
 	for pid in "${stopped[@]:-}"; do
-		[ -n "$pid" ] && kill -TERM "$pid" 2>/dev/null && wait "$pid" 2>/dev/null || true
+		[ -n "$pid" ] && kill -TERM "$pid" 2>/dev/null && eventually ended "$pid" || true
 	done
 	rm -rf "$work"
 }
 trap finish EXIT
 
 say() { tee -a "$results" <<<"$1"; }
+
+# note KEY TEXT: a fact for the Run line of the report.
+note() { say "{\"name\":\"machine\",\"notes\":{\"$1\":\"$2\"}}"; }
+
+# figure NAME JSON: a number of a result, or nothing.
+figure() { sed -n "s/.*\"$1\":\([0-9.e+]*\).*/\1/p" <<<"$2"; }
 
 # tree_seconds PID: processor seconds of a process, its children, and those of them that have ended.
 tree_seconds() {
@@ -51,10 +60,10 @@ free_port() {
 	echo "$port"
 }
 
-# eventually COMMAND...: until it succeeds, for a minute at most.
+# eventually COMMAND...: until it succeeds, for two minutes at most.
 eventually() {
-	local i
-	for i in $(seq 600); do
+	local deadline=$((SECONDS + 120))
+	while [ "$SECONDS" -lt "$deadline" ]; do
 		"$@" >/dev/null 2>&1 && return 0
 		sleep 0.1
 	done
@@ -62,12 +71,31 @@ eventually() {
 	return 1
 }
 
-# end_hard PID: as a crash would.
-end_hard() {
-	kill -KILL "$1" 2>/dev/null || true
-	wait "$1" 2>/dev/null || true
-	# Children of the process may outlive it for a moment.
+# resting PID: whether a server has finished its background work, such as compactions after a load.
+resting() {
+	local before
+	before=$(tree_seconds "$1")
 	sleep 0.5
+	awk -v a="$before" -v b="$(tree_seconds "$1")" 'BEGIN { exit (b - a > 0.025) }'
+}
+
+ended() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
+
+# end_hard PID: ends a server and its children as a crash would.
+end_hard() {
+	local children pid i
+	children=$(pgrep -P "$1" || true)
+	# shellcheck disable=SC2086
+	{ kill -KILL "$1" $children; wait "$1"; } 2>/dev/null || true
+	for pid in "$1" $children; do eventually ended "$pid"; done
+	for i in "${!stopped[@]}"; do
+		[ "${stopped[i]}" != "$1" ] || unset 'stopped[i]'
+	done
+}
+
+# go_client URL SERVER_PID ARGUMENT...: one run of testdata/clients.
+go_client() {
+	SELVEDGE_API_KEY=$key "$tools/clients" -url "$1" -server-pid "$2" -callers "$writers" -warmup "${warmup}s" -duration "${seconds}s" "${@:3}"
 }
 
 # start_location FOLDER PORT: sets location_pid and location_url.
@@ -92,7 +120,11 @@ YAML
 	location_url=http://127.0.0.1:$2
 	stopped+=("$location_pid")
 	eventually curl -fsS "$location_url/_api/health/ready"
+	kill -0 "$location_pid" # otherwise another server has answered
 }
+
+# start_cached FOLDER: a location whose caches add up to the 2 GiB that PostgreSQL and MongoDB get for reads.
+start_cached() { SELVEDGE_LIMITS_CACHE=1GiB SELVEDGE_LIMITS_RECORD_CACHE=1GiB start_location "$1" "$(free_port "$first_port")"; }
 
 # api METHOD PATH [BODY]
 api() {

@@ -9,8 +9,10 @@ rounds=${1:-3}
 connections=${BENCH_CONNECTIONS:-10000}
 subscribers=${BENCH_SUBSCRIBERS:-1000}
 mosquitto=${MOSQUITTO:-/usr/sbin/mosquitto}
-port=$(free_port 18830)
-(cd "$here/mqttload" && "${GO:-go}" build -trimpath -o "$work/mqttload" .)
+port=$(free_port "$first_port")
+[ -x "$mosquitto" ] || { echo "$mosquitto is missing: install the package mosquitto, or set MOSQUITTO" >&2; exit 1; }
+note Mosquitto "$("$mosquitto" -h | sed -n 1p)"
+build_driver mqttload
 ulimit -Sn "$(ulimit -Hn)"
 export SELVEDGE_LIMITS_CONNECTIONS=$((connections + subscribers + writers + 100))
 
@@ -18,7 +20,7 @@ export SELVEDGE_LIMITS_CONNECTIONS=$((connections + subscribers + writers + 100)
 measure() {
 	local name=$1 pid=$2 durability=$3 peak
 	shift 3
-	figures=$("$work/mqttload" -port "$port" -password "$key" -warmup "${warmup}s" -duration "${seconds}s" "$@")
+	figures=$("$tools/mqttload" -port "$port" -password "$key" -warmup "${warmup}s" -duration "${seconds}s" "$@")
 	peak=$(awk '/^VmHWM:/ { printf "%.1f", $2 / 1024 }' "/proc/$pid/status")
 	say "{\"name\":\"$name\",\"figures\":${figures%\}},\"server_peak_mib\":$peak,\"server_cpu_seconds\":$(tree_seconds "$pid")},\"notes\":{\"durability\":\"$durability\",\"file_system\":\"$disk\"}}"
 }

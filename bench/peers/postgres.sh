@@ -10,7 +10,6 @@ psql -c 'CREATE TABLE places (id bigserial PRIMARY KEY, doc jsonb NOT NULL)' -c 
 
 run_postgres() {
 	local before load rate done_n counted
-	psql -c 'TRUNCATE places' -c CHECKPOINT
 	run_pgbench() { "$bin/pgbench" -h 127.0.0.1 -p "$pg_port" -U bench -n -M prepared -c "$writers" -j 2 -T "$1" -f "$here/insert.sql" postgres 2>/dev/null; }
 	load=$(run_pgbench "$warmup" | awk '/actually processed/ { print $NF }')
 	before=$(tree_seconds "$postgres_pid")
@@ -25,6 +24,7 @@ run_postgres() {
 	counted=$(psql -c 'SELECT count(*) FROM places')
 	say "{\"name\":\"postgres-insert\",\"figures\":{\"per_second\":$rate,\"server_cpu_seconds\":$used,\"acknowledged\":$((load + done_n)),\"counted\":$counted},\"notes\":{\"durability\":\"$settings\",\"file_system\":\"$disk\"}}"
 	[ "$counted" -ge $((load + done_n)) ] || { echo "PostgreSQL lost writes" >&2; exit 1; }
+	psql -c 'TRUNCATE places' -c CHECKPOINT # so that no vacuum runs beside the next round
 }
 
 run_in_process() {
@@ -39,7 +39,7 @@ run_in_process() {
 
 run_http() {
 	local before used figures warm counted
-	start_location "$work/http" "$(free_port 18600)"
+	start_location "$work/http" "$(free_port "$first_port")"
 	api POST /collection '{"name":"places"}' >/dev/null
 	api POST '/index/persistent?collection=places' '{"fields":["city"]}' >/dev/null
 	hit() { wrk -t2 -c"$writers" -d"$1"s -s "$here/insert.lua" -H "Authorization: apikey $key" "$location_url/_fabric/_system/_api/document/places" | awk '/^figures/ { $1 = ""; print }'; }
@@ -48,11 +48,12 @@ run_http() {
 	read -ra figures <<<"$(hit "$seconds")"
 	used=$(difference "$before" "$(tree_seconds "$location_pid")")
 	end_hard "$location_pid"
-	start_location "$work/http" "$(free_port 18600)"
+	start_location "$work/http" "$(free_port "$first_port")"
 	counted=$(api GET /collection/places/count | grep -o '"count":[0-9]*' | cut -d: -f2)
 	end_hard "$location_pid"
 	rm -rf "$work/http"
 	say "{\"name\":\"insert-http\",\"figures\":{\"per_second\":${figures[1]},\"p50_ms\":${figures[2]},\"p99_ms\":${figures[3]},\"failures\":${figures[4]},\"server_cpu_seconds\":$used,\"acknowledged\":$((warm[0] + figures[0])),\"counted\":$counted},\"notes\":{\"durability\":\"each acknowledged write was fsynced before\",\"file_system\":\"$disk\"}}"
+	[ $((warm[4] + figures[4])) = 0 ] || { echo "inserts over HTTP failed" >&2; exit 1; }
 	[ "$counted" -ge $((warm[0] + figures[0])) ] || { echo "Selvedge lost writes" >&2; exit 1; }
 }
 

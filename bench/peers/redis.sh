@@ -4,7 +4,7 @@
 # shellcheck source=lib.sh
 source "$(dirname "$0")/lib.sh"
 rounds=${1:-3}
-port=$(free_port 16379)
+port=$(free_port "$first_port")
 
 start_redis() {
 	redis-server --port "$port" --bind 127.0.0.1 --dir "$work/redis" --appendonly yes --appendfsync always --save '' --daemonize no >"$work/redis.log" 2>&1 &
@@ -21,7 +21,7 @@ run_redis() {
 	local warm before used figures held counted
 	mkdir -p "$work/redis"
 	start_redis
-	warm=$(measure 200000 | cut -d' ' -f1)
+	warm=$(measure $((warmup * 40000)) | cut -d' ' -f1)
 	before=$(tree_seconds "$redis_pid")
 	read -ra figures <<<"$(measure "$(awk -v r="$warm" -v s="$seconds" 'BEGIN { printf "%d", r * s }')")"
 	used=$(difference "$before" "$(tree_seconds "$redis_pid")")
@@ -45,6 +45,7 @@ run_in_process() {
 	rm -rf "$work/in-process"
 }
 
+note Redis "$(redis-server --version | cut -d' ' -f1-3)"
 for _ in $(seq "$rounds"); do
 	run_in_process
 	run_redis

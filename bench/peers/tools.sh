@@ -1,0 +1,23 @@
+# Builds or installs the programs that the comparisons need; sourced, not run.
+peers=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+tools=${peers%/bench/peers}/bin/bench
+
+# build_driver FOLDER: builds a load generator below bench/peers into $tools, unless BENCH_BUILT says that it is there.
+# Those with dependencies are modules of their own, below testdata so that the tools of the main module skip them.
+build_driver() {
+	[ -n "${BENCH_BUILT:-}" ] || (cd "$peers/$1" && "${GO:-go}" build -trimpath -buildvcs=false -o "$tools/${1##*/}" .)
+}
+
+# conda_package NAME=VERSION [FLAG...]: installs a package of conda-forge once, and prints its folder.
+conda_package() {
+	local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/selvedge/${1/=/-}
+	if ! compgen -G "$prefix/conda-meta/${1/=/-}-*.json" >/dev/null; then
+		command -v micromamba >/dev/null || { echo "install micromamba, which fetches $1" >&2; return 1; }
+		micromamba create -y -q -p "$prefix" --override-channels -c conda-forge "$@" >&2 || return 1
+	fi
+	echo "$prefix"
+}
+
+find_mongodb() { MONGOD=${MONGOD:-$(conda_package mongodb=8.0.23)/bin/mongod}; }
+
+find_flink() { FLINK_LIB=${FLINK_LIB:-$(conda_package apache-flink-libraries=2.2.0 --no-deps)/pyflink/lib}; }
