@@ -231,7 +231,7 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 				continue
 			}
 			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
-			if err := c.eachRecord(coll.Number, func(dkey, _ []byte) error { return c.fillOne(coll, f.Index, dkey, &work) }); err != nil {
+			if err := c.eachRecord(coll.Number, indexBuild{c, f.Index, &work}.add); err != nil {
 				return err
 			}
 			c.numbers.setIndex(indexID(coll.Identity(), f.Index.Name), indexNumber{f.Index.Number, index.Version(f.Index.Type)})

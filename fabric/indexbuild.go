@@ -1,0 +1,81 @@
+package fabric
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The limits of one round of an index build, during which commits wait.
+const (
+	buildRoundDocuments = 1024
+	buildRoundEntries   = 4096
+	buildRoundBytes     = 1 << 20
+)
+
+// indexBuild adds the index entries of existing documents to a commit.
+type indexBuild struct {
+	core  *Core
+	index *schema.Index
+	work  *sequencer.Prepared
+}
+
+// scan does one round, and returns the progress after it. Its next key is nil at the end of the collection.
+func (b indexBuild) scan(from filling, end []byte) (filling, error) {
+	it, err := b.core.db.Scan(from.next, end)
+	if err != nil {
+		return from, err
+	}
+	defer func() { _ = it.Close() }()
+	// Only a long build gains enough from longer rounds.
+	limit := from.documents + min(max(from.documents/16, upkeepChunk), buildRoundDocuments)
+	to := filling{documents: from.documents}
+	for size := 0; to.next == nil && it.Next(); {
+		record, changed := b.core.overlay[string(it.Key())]
+		if !changed {
+			record = it.Value()
+		}
+		if err := b.add(it.Key(), record); err != nil {
+			return from, err
+		}
+		to.documents++
+		if size += len(record); to.documents == limit || size >= buildRoundBytes || len(b.work.Puts) >= buildRoundEntries {
+			to.next = append(bytes.Clone(it.Key()), 0)
+		}
+	}
+	// The memtable inserts ascending keys faster.
+	if !b.index.Unique { // of equal unique entries, the last one must stay the last
+		slices.SortFunc(b.work.Puts, func(p, q sequencer.Put) int { return bytes.Compare(p.Key, q.Key) })
+	}
+	return to, it.Err()
+}
+
+// add adds the entries of one document. It keeps neither argument.
+func (b indexBuild) add(dkey, record []byte) (err error) {
+	if record == nil || codec.RecordHidden(record) {
+		return nil
+	}
+	var doc value.Value
+	if b.index.Type != schema.Geo {
+		doc = value.Lazy(codec.RecordText(record))
+	} else if doc, err = value.Parse(codec.RecordText(record), storedLimits); err != nil { // a lazy shape would be parsed at each access
+		return corrupt(dkey, err)
+	}
+	const spaceLen = layout.PrefixLen + 5
+	key := string(dkey[spaceLen:])
+	for _, entry := range index.Entries(b.index, doc, key) {
+		space := b.core.keys.IndexSpace(make([]byte, 0, spaceLen+len(entry)), b.index.Number)
+		put := sequencer.Put{Key: append(space, entry...)}
+		if b.index.Unique {
+			put.Value, put.Guard = []byte(key), guard(put.Key)
+		}
+		b.work.Puts = append(b.work.Puts, put)
+	}
+	return nil
+}
