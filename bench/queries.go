@@ -12,16 +12,17 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// queryCache is the memory for what was read, as the databases compared with have 2 GiB.
+// queryCache is the size of the caches of blocks and of records. The other databases get their sum.
 const queryCache = 1 << 30
 
 // queries measures queries over documents, and over the flights when Options.Flights names a folder of them.
 func queries(o Options) (r Result, err error) {
 	r.Name = "queries"
-	l, err := startCached(o, queryCache)
+	l, err := startWith(o, func(cfg *node.Config) { cfg.Limits.Cache, cfg.Limits.RecordCache = queryCache, queryCache })
 	if err != nil {
 		return r, err
 	}
@@ -33,6 +34,10 @@ func queries(o Options) (r Result, err error) {
 	r.set("load_seconds", time.Since(began).Seconds())
 	rest()
 	w := queryRun{o: o, s: l.service}
+	// A scan warms the cache of blocks, as in the other databases.
+	if _, _, err := w.run("FOR d IN places FILTER d.score < 0 RETURN 1", value.Object(), 1); err != nil {
+		return r, err
+	}
 	if err := w.lookups(); err != nil {
 		return r, err
 	}

@@ -7,16 +7,18 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // open starts a fabric of one member on a disk of its own.
 func open(t testing.TB, dir string) *fabric.Fabric {
 	t.Helper()
-	db, err := pebble.Open(dir, pebble.Options{})
+	db, err := pebble.Open(dir, pebble.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -70,7 +72,7 @@ func TestIndexesHoldWhatDocumentsSay(t *testing.T) {
 // TestIndexesFillWhileWritesGoOn makes an index over many documents while others write.
 func TestIndexesFillWhileWritesGoOn(t *testing.T) {
 	t.Parallel()
-	db, err := pebble.Open(t.TempDir(), pebble.Options{})
+	db, err := pebble.Open(t.TempDir(), pebble.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})})
 	if err != nil {
 		t.Fatal(err)
 	}

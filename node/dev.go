@@ -132,6 +132,7 @@ func (d *Dev) share() error {
 	}
 	d.shared.cache = pebble.NewShared(devCacheBytes+memtables*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
 	d.shared.stateCache = state.NewCache(state.DefaultCacheBytes)
+	d.shared.records = newRecordCache(devCacheBytes)
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)
 	if d.shared.tls, err = devCertificates(d.cfg.Data, e.Clock); err != nil {
 		return fmt.Errorf("development certificate: %w", err)

@@ -44,6 +44,7 @@ type ownership struct {
 
 func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
 	return pebble.Options{FS: h.shared.fs, Shared: h.shared.cache, MemtableBytes: h.cfg.Limits.Memtable, Memtables: h.shared.memtables, OnFatal: failed,
+		Records:   h.shared.records,
 		OnDamage:  func(d pebble.Damage) { failed(fmt.Errorf("%w: file %s: %v", kv.ErrCorrupt, d.File, d.Err)) },
 		OnWarning: func(err error) { h.log.Warn("store", "error", err) }}
 }
@@ -75,6 +76,7 @@ func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
 func (h *machineHost) OpenLog(folder string, failed func(error)) (db *pebble.DB, err error) {
 	o := h.storeOptions(failed)
 	o.MemtableBytes = max(o.MemtableBytes/4, minMemtableBytes)
+	o.Records = nil
 	if o.Keys, err = h.cfg.Encryption.keys(); err != nil {
 		return nil, err
 	}

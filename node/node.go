@@ -42,6 +42,7 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
 // systemID is the id of the fabric that every location has.
@@ -55,6 +56,7 @@ type shared struct {
 	fs         disk.FS
 	cache      *pebble.Shared
 	stateCache *state.Cache
+	records    *recordcache.Cache
 	links      *mesh.Links    // emulated, nil in serve
 	exchange   *mesh.Exchange // of very many locations, else nil
 	plans      *replication.Plans
@@ -170,6 +172,7 @@ func startOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Node, err
 	}
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: pages}
 	s.cache, s.stateCache = pebble.NewShared(cfg.Limits.Cache, openFiles), state.NewCache(cfg.Limits.StateCache)
+	s.records = newRecordCache(cfg.Limits.RecordCache)
 	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, e.Clock, cfg.Logger)
 	return startServing(ctx, cfg, s, func() {
 		s.cache.Close()

@@ -69,7 +69,7 @@ func openOwnStore(n *Node) (*store, error) {
 	folder := &handoffFolder{n.shared.fs, n.cfg.Data}
 	closed := folder.fingerprint()
 	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
-		OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
+		Records: n.shared.records, OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
 	if errors.Is(err, kv.ErrLocked) {
 		return nil, fmt.Errorf("data folder %s is in use by another process: %w", n.cfg.Data, err)
 	}

@@ -247,6 +247,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 		to <- d
 	}
 	describeHealth(to)
+	describeRecordCache(to)
 	describeMachines(to)
 }
 
@@ -275,6 +276,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	n := c.node
 	n.backups.collect(to)
+	collectRecordCache(to, n.shared.records)
 	n.shared.owned.collectMachines(to, n.cfg.Location.Name)
 	healthSources{n.Health(), n.fabricByID(systemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
 }

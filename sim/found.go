@@ -20,7 +20,7 @@ import (
 func (w *world) found() error {
 	places := w.places(w.cfg.Locations + 1)
 	for i := range w.cfg.Locations {
-		w.addSite(fmt.Sprintf("l%02d", i), i, memory.New(memory.Options{Manual: true}))
+		w.addSite(fmt.Sprintf("l%02d", i), i, newDisk())
 		w.sites[i].place = places[i]
 		w.sites[i].self = clock.Origin(i + 1)
 	}

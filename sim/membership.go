@@ -78,7 +78,7 @@ func (w *world) insist(protocol func(at *site) (run stepFunc, last bool), then f
 
 // joinOne lets a new location join.
 func (w *world) joinOne() {
-	s := w.addSite("new", len(w.sites), memory.New(memory.Options{Manual: true}))
+	s := w.addSite("new", len(w.sites), newDisk())
 	s.place = w.member.places[len(w.member.places)-1]
 	w.linkByPlan()
 	s.enter()
@@ -287,7 +287,7 @@ func (w *world) replace(s *site, notice bool) {
 // emptied takes a location down for good, with its disk: if it comes back, it does so as a new incarnation.
 func (s *site) emptied() {
 	s.stopped()
-	s.disk = memory.New(memory.Options{Manual: true})
+	s.disk = newDisk()
 	s.state.dead = true
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/sim/check"
-	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
 // planet is a run with regions. Each scope is a world with its own members, logs and ledger. The worlds share time, trace and
@@ -83,7 +82,7 @@ func (p *planet) addScope(region string, locations ...int) error {
 	w.ledger.Strong(reserved.Subjects)
 	w.member = membership{places: w.places(regionalLocations), founders: 1, rng: w.rng.split()}
 	for i, location := range locations {
-		s := w.addSite(fmt.Sprintf("l%02d", location), i, memory.New(memory.Options{Manual: true}))
+		s := w.addSite(fmt.Sprintf("l%02d", location), i, newDisk())
 		s.place, s.self, s.timing = w.member.places[location], clock.Origin(i+1), timing{offset: p.parent.siteNamed(s.name).timing.offset}
 		if region != "" {
 			p.members[s] = newRegionMember(p, s)

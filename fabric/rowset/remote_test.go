@@ -6,11 +6,13 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -19,7 +21,7 @@ func (w *world) second() *world {
 	w.Helper()
 	const origin = clock.Origin(2)
 	w.check(w.f.AppendMember(w.ctx, member.Change{Kind: member.Join, Origin: origin, Name: "there", Address: "b:1"}))
-	db := memory.New(memory.Options{})
+	db := memory.New(memory.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})})
 	f, err := fabric.Open(fabric.Config{Name: "test", DB: db, Env: env.Real(), Options: fabric.Options{Number: 1}})
 	w.check(err)
 	w.Cleanup(func() {

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -26,7 +28,7 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	return worldOver(t, memory.New(memory.Options{}))
+	return worldOver(t, memory.New(memory.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})}))
 }
 
 func worldOver(t testing.TB, db kv.DB) *world {

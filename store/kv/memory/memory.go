@@ -34,6 +34,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
 // ErrNotSynced is what Wait returns while a batch of a manual store is pending.
@@ -43,6 +44,8 @@ var ErrNotSynced = errors.New("batch is not synced yet")
 type Options struct {
 	// Manual leaves batches pending until Sync or SyncFirst.
 	Manual bool
+	// Records serves Get as it does in a store on disk, so that tests cover the cache; nil for none.
+	Records *recordcache.Cache
 }
 
 // Fault is a way in which an operation can fail.
@@ -70,7 +73,8 @@ type DB struct {
 		metrics   kv.Metrics
 		snapshots int
 	}
-	manual bool
+	options Options
+	records recordcache.Store
 }
 
 var (
@@ -98,10 +102,10 @@ func (db *DB) Size(lower, upper []byte) (size int64, err error) {
 }
 
 // New returns an empty store.
-func New(o Options) *DB { return restore(newTree(), o.Manual) }
+func New(o Options) *DB { return restore(newTree(), o) }
 
-func restore(t tree, manual bool) *DB {
-	db := &DB{manual: manual}
+func restore(t tree, o Options) *DB {
+	db := &DB{options: o, records: o.Records.NewStore()}
 	db.mu.now, db.mu.durable = &version{tree: t}, t.bytes
 	return db
 }
@@ -139,7 +143,9 @@ func (db *DB) alive() error {
 func (db *DB) present() (*version, error) { return db.mu.now, db.alive() }
 
 // Get implements kv.Reader.
-func (db *DB) Get(key []byte) ([]byte, bool, error) { return copied(db.find(db.present, key)) }
+func (db *DB) Get(key []byte) ([]byte, bool, error) {
+	return db.get(db.present, db.records.Version(), key)
+}
 
 // View implements kv.Reader.
 func (db *DB) View(key []byte, read func([]byte) error) (bool, error) {
@@ -166,11 +172,17 @@ func (db *DB) find(in func() (*version, error), key []byte) (value []byte, found
 	return value, found, nil
 }
 
-func copied(value []byte, found bool, err error) ([]byte, bool, error) {
-	if !found {
+func (db *DB) get(in func() (*version, error), cached recordcache.Version, key []byte) ([]byte, bool, error) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	v, err := in()
+	if err != nil {
 		return nil, false, err
 	}
-	return append([]byte{}, value...), true, nil
+	return db.records.Get(key, cached, func() ([]byte, bool, error) {
+		value, found := v.find(key)
+		return slices.Clone(value), found, nil
+	})
 }
 
 func (db *DB) scan(in func() (*version, error), lower, upper []byte) (kv.Iterator, error) {
@@ -207,6 +219,10 @@ func (db *DB) Apply(b kv.Batch) (kv.Pending, error) {
 		return nil, fmt.Errorf("apply of %d bytes: %w", own.Len(), kv.ErrFull)
 	}
 	own.applied = true
+	if db.records.Enabled() {
+		write := db.records.BeginWrite(own.operations)
+		defer db.records.EndWrite(write)
+	}
 	if db.mu.now.readers > 0 {
 		db.mu.now = &version{tree: db.mu.now.clone()}
 	}
@@ -218,7 +234,7 @@ func (db *DB) Apply(b kv.Batch) (kv.Pending, error) {
 	db.mu.metrics.Batches++
 	db.mu.metrics.WrittenBytes += int64(own.Len())
 	db.mu.pending = append(db.mu.pending, p)
-	if !db.manual {
+	if !db.options.Manual {
 		db.sync(len(db.mu.pending))
 	}
 	return p, nil
@@ -322,7 +338,7 @@ func (db *DB) keeping(n int) *DB {
 			t.apply(o, nil)
 		}
 	}
-	return restore(t, db.manual)
+	return restore(t, db.options)
 }
 
 // Clone returns an independent store with the durable state: an old copy of
@@ -364,13 +380,14 @@ func (db *DB) Snapshot() kv.Snapshot {
 	defer db.mu.Unlock()
 	db.mu.now.readers++
 	db.mu.snapshots++
-	return &snapshot{db: db, version: db.mu.now, err: db.alive()}
+	return &snapshot{db: db, version: db.mu.now, cached: db.records.Version(), err: db.alive()}
 }
 
 // snapshot is guarded by the lock of its store.
 type snapshot struct {
 	db      *DB
 	version *version // nil once closed
+	cached  recordcache.Version
 	err     error
 }
 
@@ -384,7 +401,7 @@ func (s *snapshot) held() (*version, error) {
 	return s.version, s.db.alive()
 }
 
-func (s *snapshot) Get(key []byte) ([]byte, bool, error) { return copied(s.db.find(s.held, key)) }
+func (s *snapshot) Get(key []byte) ([]byte, bool, error) { return s.db.get(s.held, s.cached, key) }
 
 func (s *snapshot) View(key []byte, read func([]byte) error) (bool, error) {
 	value, found, err := s.db.find(s.held, key)
@@ -426,6 +443,15 @@ func (b *batch) add(kind byte, key, value []byte) {
 	}
 	b.ops = append(b.ops, op{kind, newEntry(key, value)})
 	b.bytes += len(key) + len(value) + 4
+}
+
+func (b *batch) operations(yield func(kv.Operation) bool) {
+	kinds := [...]kv.OperationKind{opSet: kv.OpSet, opDelete: kv.OpDelete, opRange: kv.OpDeleteRange}
+	for i := range b.ops {
+		if o := &b.ops[i]; !yield(kv.Operation{Kind: kinds[o.kind], Key: o.key(), Value: o.value()}) {
+			return
+		}
+	}
 }
 
 func (b *batch) Set(key, value []byte) {

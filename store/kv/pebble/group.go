@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // Groups returns the group of a key, and the exclusive end of the contiguous range of that group's keys, or nil if the range is
@@ -109,7 +112,9 @@ func (d *DB) Forget(lower, upper []byte) error {
 	}
 	err := d.db.Flush() // without a flush, Pebble defers the removal
 	if err == nil {
+		write := d.records.BeginWrite(slices.Values([]kv.Operation{{Kind: kv.OpDeleteRange, Key: lower, Value: upper}}))
 		err = d.db.Excise(context.Background(), pebble.KeyRange{Start: lower, End: upper})
+		d.records.EndWrite(write)
 	}
 	if err != nil {
 		return mark(err)

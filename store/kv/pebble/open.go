@@ -108,6 +108,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved bool) *DB {
 	d := &DB{lock: lock, dir: dir, idle: make(chan struct{}, 1), disk: o.FS, keys: o.Keys, onWarning: o.OnWarning, shared: o.Shared}
 	d.backoff.ctx, d.backoff.stop = context.WithCancel(context.Background())
+	d.records = o.Records.NewStore()
 	d.damaged.missing, d.damaged.onDamage = map[string]bool{}, o.OnDamage
 	d.encryption.ring, d.encryption.saved, d.encryption.done = ring, saved, make(chan struct{})
 	if ring != nil {

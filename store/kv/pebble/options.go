@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
 // Options configure a store; the zero value is usable.
@@ -29,6 +30,8 @@ type Options struct {
 	Shared *Shared
 	// CacheBytes is the size of the own block cache; 32 MiB when 0.
 	CacheBytes int64
+	// Records serves Get for the keys that it selects; nil for none. Stores can share it.
+	Records *recordcache.Cache
 	// OpenFiles bounds the tables held open when Shared is nil; 256 when 0.
 	OpenFiles int
 	// MemtableBytes is how much a memtable may grow; 16 MiB when 0. Larger

@@ -61,6 +61,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
 // DB is an open store.
@@ -79,6 +80,7 @@ type DB struct {
 	discarded []Tail
 	damaged   damagedFiles
 	backoff   backoff
+	records   recordcache.Store
 	shared    *Shared     // nil if the store has its own cache
 	rotated   atomic.Bool // it has begun a memtable that the cache has not been charged for
 
@@ -147,7 +149,7 @@ func (d *DB) leave() {
 }
 
 // Get implements kv.Reader.
-func (d *DB) Get(key []byte) ([]byte, bool, error) { return get(d, d.db, key) }
+func (d *DB) Get(key []byte) ([]byte, bool, error) { return get(d, d.db, d.records.Version(), key) }
 
 // View implements kv.Reader.
 func (d *DB) View(key []byte, read func([]byte) error) (bool, error) {
@@ -213,6 +215,10 @@ var errApplied = errors.New("batch was applied before; make a new one for each A
 // commit hands a batch to the library. Whatever goes wrong inside leaves its
 // commit pipeline blocked, so every failure is fatal.
 func (d *DB) commit(b *pebble.Batch, o *pebble.WriteOptions) (err error) {
+	if d.records.Enabled() {
+		write := d.records.BeginWrite(operations(b))
+		defer d.records.EndWrite(write)
+	}
 	defer func() {
 		if r := recover(); r != nil {
 			d.poisoned.Store(true)
@@ -355,6 +361,7 @@ func (d *DB) Close() error {
 	for d.active.Load() > 0 {
 		<-d.idle
 	}
+	d.records.Close()
 	if d.shared != nil {
 		d.shared.floor.charge(d, 0)
 	}

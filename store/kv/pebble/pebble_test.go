@@ -15,11 +15,12 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
 // small makes flushes and compactions likely with little data.
 func small(fs disk.FS) pebble.Options {
-	return pebble.Options{FS: fs, MemtableBytes: 256 << 10, CacheBytes: 1 << 20, OpenFiles: 16}
+	return pebble.Options{FS: fs, MemtableBytes: 256 << 10, CacheBytes: 1 << 20, OpenFiles: 16, Records: recordcache.New(16<<10, kvtest.AllKeys{})}
 }
 
 // testKey is the key of encrypted stores in tests.

@@ -9,22 +9,25 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
-func get(d *DB, r pebble.Reader, key []byte) (value []byte, found bool, err error) {
+func get(d *DB, r pebble.Reader, version recordcache.Version, key []byte) ([]byte, bool, error) {
 	if err := d.enter(); err != nil {
 		return nil, false, err
 	}
 	defer d.leave()
-	v, closer, err := r.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, false, nil
-	}
-	if err != nil {
-		return nil, false, d.readError(err)
-	}
-	value = append([]byte{}, v...)
-	return value, true, closer.Close()
+	return d.records.Get(key, version, func() ([]byte, bool, error) {
+		v, closer, err := r.Get(key)
+		if errors.Is(err, pebble.ErrNotFound) {
+			return nil, false, nil
+		}
+		if err != nil {
+			return nil, false, d.readError(err)
+		}
+		value := append([]byte{}, v...)
+		return value, true, closer.Close()
+	})
 }
 
 func view(d *DB, r pebble.Reader, key []byte, read func([]byte) error) (bool, error) {
@@ -181,10 +184,11 @@ func (i *iterator) Close() error {
 
 // snapshot wraps the library's, which panics when it is used after Close.
 type snapshot struct {
-	d      *DB
-	s      *pebble.Snapshot
-	err    error
-	closed atomic.Bool
+	d       *DB
+	s       *pebble.Snapshot
+	version recordcache.Version
+	err     error
+	closed  atomic.Bool
 
 	mu   sync.Mutex
 	most int // iterators that are kept
@@ -230,7 +234,8 @@ func (d *DB) Snapshot() kv.Snapshot {
 		return &snapshot{d: d, err: err}
 	}
 	defer d.leave()
-	return &snapshot{d: d, s: d.db.NewSnapshot()}
+	version := d.records.Version() // first, so that the snapshot includes it
+	return &snapshot{d: d, s: d.db.NewSnapshot(), version: version}
 }
 
 func (s *snapshot) usable() error {
@@ -244,7 +249,7 @@ func (s *snapshot) Get(key []byte) ([]byte, bool, error) {
 	if err := s.usable(); err != nil {
 		return nil, false, err
 	}
-	return get(s.d, s.s, key)
+	return get(s.d, s.s, s.version, key)
 }
 
 func (s *snapshot) View(key []byte, read func([]byte) error) (bool, error) {

@@ -1,0 +1,21 @@
+package layout
+
+import "bytes"
+
+// DocumentKeys is the set of the keys of document records, in all fabrics.
+type DocumentKeys struct{}
+
+// Contains reports whether a key is in the set.
+func (DocumentKeys) Contains(key []byte) bool {
+	return len(key) > PrefixLen && key[0] == 'f' && key[PrefixLen] == Documents
+}
+
+// Overlaps is false only if [lower, upper) has no key of the set. It is exact for ranges within one fabric.
+func (DocumentKeys) Overlaps(lower, upper []byte) bool {
+	fabric, ok := FabricOf(lower)
+	if !ok || !bytes.HasPrefix(upper, lower[:PrefixLen]) {
+		return string(lower) < "g" && string(upper) > "f"
+	}
+	space := NewKeys(fabric).Space(nil, Documents)
+	return bytes.Compare(lower, End(space)) < 0 && bytes.Compare(upper, space) > 0
+}

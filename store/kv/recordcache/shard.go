@@ -1,0 +1,167 @@
+package recordcache
+
+import (
+	"bytes"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+const (
+	// indexEntryBytes is what an entry takes in a map that has just grown.
+	indexEntryBytes = 40
+	// admitEvery is the number of misses of which a full shard adds one. Keys that are read often soon get in, and the others cost little.
+	admitEvery = 8
+	// minSegmentRecords limits the size of a record. For a large one, the copy costs more than the search in the store.
+	minSegmentRecords = 4
+	stripes           = 256
+	absentSlots       = 1024
+)
+
+// position addresses a record. Segment numbers wrap around.
+type position struct{ segment, offset uint32 }
+
+// shard holds the records of some hashes.
+type shard struct {
+	budget, segmentBytes int
+
+	mu           sync.Mutex
+	index        map[uint64]position // by hash
+	segments     [][]byte            // the oldest first
+	first        uint32              // the number of segments[0]
+	hits, misses int64
+	offers       uint64
+	rangeDeleted Version             // the last write that deleted a range
+	written      [stripes]Version    // by hash, the last write of any key, cached or not
+	absent       [absentSlots]uint16 // by hash, the fingerprint of the last key that the store did not have
+}
+
+func (s *shard) bytes() int { return len(s.segments)*s.segmentBytes + len(s.index)*indexEntryBytes }
+
+// find returns nil if the key is not cached.
+func (s *shard) find(k hashedKey) record {
+	at, found := s.index[k.hash]
+	if !found {
+		return nil
+	}
+	r := record(s.segments[at.segment-s.first][at.offset:])
+	if r.store() != k.store || !bytes.Equal(r.key(), k.key) {
+		return nil
+	}
+	return r
+}
+
+// get returns nil for a key that is known to be absent.
+func (s *shard) get(k hashedKey, reader Version) (value []byte, hit bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.find(k)
+	if r == nil || r.since() > reader {
+		s.misses++
+		return nil, false
+	}
+	s.hits++
+	if r.absent() {
+		return nil, true
+	}
+	return bytes.Clone(r.value()), true
+}
+
+// offer may add what a reader has read from the store.
+func (s *shard) offer(k hashedKey, value []byte, found bool, reader Version) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slot, fingerprint := &s.absent[k.hash%absentSlots], uint16(k.hash>>16); !found && *slot != fingerprint {
+		*slot = fingerprint
+		return
+	}
+	s.offers++
+	if full := s.bytes()+2*s.segmentBytes > s.budget; full && !sampled(k.hash, s.offers) {
+		return
+	}
+	since := max(s.written[k.hash%stripes], s.rangeDeleted)
+	if _, taken := s.index[k.hash]; !taken && since <= reader {
+		s.add(k, value, found, since)
+	}
+}
+
+// sampled is true once in admitEvery calls. It is deterministic for the simulator, but has no period that reads could fall in step with.
+func sampled(hash, count uint64) bool { return ((hash^count)*goldenRatio>>32)%admitEvery == 0 }
+
+// apply records that a key is set or deleted. All writes up to visible have ended.
+func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.written[k.hash%stripes] = max(s.written[k.hash%stripes], write)
+	switch r := s.find(k); {
+	case r == nil:
+	case op.Kind == kv.OpDelete || r.absent() || r.since() > visible: // only the store knows the order of two running writes
+		s.remove(r)
+	case recordSize(k.key, op.Value) <= r.size():
+		r.set(r.size(), k, op.Value, write)
+	default:
+		s.remove(r)
+		s.add(k, op.Value, true, write)
+	}
+}
+
+// add appends a record whose hash is not in the index, unless it is too large.
+func (s *shard) add(k hashedKey, value []byte, found bool, since Version) {
+	size := recordSize(k.key, value)
+	if size > s.segmentBytes/minSegmentRecords {
+		return
+	}
+	if n := len(s.segments); n == 0 || len(s.segments[n-1])+size > s.segmentBytes {
+		s.addSegment()
+	}
+	last := len(s.segments) - 1
+	offset := len(s.segments[last])
+	s.segments[last] = s.segments[last][:offset+size]
+	r := record(s.segments[last][offset:])
+	r.set(size, k, value, since)
+	if !found {
+		r[absentAt] = 1
+	}
+	s.index[k.hash] = position{s.first + uint32(last), uint32(offset)}
+}
+
+// addSegment makes room for a segment and its index entries, which take less than another one.
+func (s *shard) addSegment() {
+	var segment []byte
+	for len(s.segments) > 0 && s.bytes()+2*s.segmentBytes > s.budget {
+		segment, s.segments[0] = s.segments[0], nil
+		s.segments = s.segments[1:]
+		s.first++
+		for r := record(segment); len(r) > 0; r = r[r.size():] {
+			if r.store() != 0 {
+				s.remove(r)
+			}
+		}
+	}
+	if segment == nil {
+		segment = make([]byte, s.segmentBytes)
+	}
+	s.segments = append(s.segments, segment[:0])
+}
+
+func (s *shard) remove(r record) {
+	delete(s.index, r.hash())
+	r.erase()
+}
+
+// removeRange removes a store's keys in [lower, upper). A nil upper is past the last key.
+func (s *shard) removeRange(store uint64, lower, upper []byte, write Version) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rangeDeleted = max(s.rangeDeleted, write)
+	for _, segment := range s.segments {
+		for r := record(segment); len(r) > 0; r = r[r.size():] {
+			if r.store() == store && bytes.Compare(r.key(), lower) >= 0 && (upper == nil || bytes.Compare(r.key(), upper) < 0) {
+				s.remove(r)
+			}
+		}
+	}
+	if len(s.index) == 0 {
+		s.index, s.segments = map[uint64]position{}, nil
+	}
+}
