@@ -65,10 +65,11 @@ func TestReportFillsTheTables(t *testing.T) {
 	t.Parallel()
 	results := `{"name":"machine","notes":{"processor":"two cores","Selvedge":"abc1234","date":"2026-01-31","Redis":"absent"}}
 {"name":"insert","figures":{"per_second":50000}}
-{"name":"postgres-insert","figures":{"per_second":20000}}
+{"name":"postgres-point","figures":{"per_second":20000}}
 {"name":"insert","figures":{"per_second":60000}}
-{"name":"postgres-insert","figures":{"per_second":25000}}
+{"name":"postgres-point","figures":{"per_second":25000}}
 {"name":"insert","figures":{"per_second":55000}}
+{"name":"query-point","figures":{"per_second":55000}}
 {"name":"read-http","figures":{"p99_ms":1.5,"unpublished":7}}
 {"name":"wire","figures":{"insert_ratio_alone":3}}
 `
@@ -76,14 +77,14 @@ func TestReportFillsTheTables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	document := "before\n" + tables.begin + "\nold\n" + tables.end + "\nafter\n"
+	document := "before\n" + beginMark + "hand -->" + "\nold\n" + tables.end + "\nafter\n"
 	out, err := Report([]byte(results), []byte(document), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"before\n", "\nafter\n", "Run: commit abc1234; 2026-01-31; two cores.\n", "### Replication\n",
 		"| Durable inserts, in process | 55,000 /s | 10,000 |  |",
-		"| Durable inserts, in process, against PostgreSQL | 2.44 x | 1 | 2.50, missed |",
+		"| Query by primary key, in process, against PostgreSQL | 2.44 x | 0.55 | 3, missed |",
 		"| 1.50 ms |  | 1, missed |", "| 3 x |  | 1.30, **below the floor of 2.60** |", "| not measured |  | 400,000 |"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in\n%s", want, out)
@@ -104,9 +105,9 @@ func TestReportRefusesWhatItCannotRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	document := tables.begin + tables.end
+	document := beginMark + "hand -->" + tables.end
 	for _, c := range []struct{ results, document, part string }{{"{}", document, "compute"}, {"selvedge: failed", document, "compute"}, {"", "no marks", "compute"},
-		{"", tables.end + tables.begin, "compute"}, {"", document, ""}, {"", document, "other"}} {
+		{"", tables.end + beginMark + "hand -->", "compute"}, {"", document, ""}, {"", document, "other"}} {
 		if _, err := Report([]byte(c.results), []byte(c.document), c.part); err == nil {
 			t.Errorf("results %q in %q are taken", c.results, c.document)
 		}

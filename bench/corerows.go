@@ -1,6 +1,6 @@
 package bench
 
-// coreTables are the tables that `make bench` writes. In a row, limit means that lower is better, and floor is the worst
+// coreTables are the tables of the core workloads. In a row, limit means that lower is better, and floor is the worst
 // acceptable value: a lower bound, or with limit an upper one.
 func coreTables() []table {
 	return []table{
@@ -18,10 +18,7 @@ func writeRows() []row {
 		untargeted("Durable inserts over HTTP", "/s", "insert-http", "per_second"),
 		untargeted("Durable inserts over HTTP: latency, p50", "ms", "insert-http", "p50_ms"),
 		untargeted("Durable inserts over HTTP: latency, p99", "ms", "insert-http", "p99_ms"),
-		{what: "Durable inserts, in process, against PostgreSQL", unit: "x", target: 2.5, value: ratio("insert", "per_second", "postgres-insert", "per_second")},
-		{what: "Durable inserts, HTTP from wrk, against PostgreSQL", unit: "x", target: 1, floor: 0.7, value: ratio("insert-http", "per_second", "postgres-insert", "per_second")},
 		untargeted("Durable key-value sets, in process", "/s", "kv-set", "per_second"),
-		{what: "Durable key-value sets, in process, against Redis", unit: "x", target: 1, value: ratio("kv-set", "per_second", "redis-set", "per_second")},
 		{what: "Point reads of hot documents, in process", unit: "/s", target: 400_000, value: one("read", "per_second")},
 		{what: "Point reads over HTTP at 2,000/s, open loop, p99", unit: "ms", target: 1, limit: true, value: one("read-http", "p99_ms")},
 		{what: "Sequencing step of a commit", unit: "µs", target: 2, limit: true, value: one("sequencer", "us_per_commit")},
@@ -32,8 +29,6 @@ func writeRows() []row {
 func replicationRows() []row {
 	return []row{
 		{what: "Three locations: commits with p99 visibility under 20 ms", unit: "/s", target: 8000, value: one("replicate", "commits_per_second")},
-		{what: "WAN at 1,000/s: visibility over the one-way delay, p50", unit: "ms", target: 5, limit: true, value: one("visibility", "over_one_way_p50_ms")},
-		{what: "WAN at 1,000/s: visibility over the one-way delay, p99", unit: "ms", target: 15, limit: true, value: one("visibility", "over_one_way_p99_ms")},
 		{what: "Wire bytes of an insert, relative to its 600 bytes", unit: "x", target: 1.3, limit: true, value: one("wire", "insert_ratio_alone")},
 		{what: "Wire bytes of a one-field update, alone in its batch, beyond payload and names", unit: "bytes", target: 24, limit: true, value: one("wire", "update_alone_over_payload_and_names")},
 		{what: "Snapshot bootstrap of 1,000,000 documents", unit: "MiB/s", target: 50, value: one("bootstrap", "mib_per_second")},
@@ -46,11 +41,9 @@ func queryRows() []row {
 		untargeted("Query by primary key over HTTP", "/s", "query-point-http", "per_second"),
 		{what: "Query by primary key, in process, against PostgreSQL", unit: "x", target: 3, value: ratio("query-point", "per_second", "postgres-point", "per_second")},
 		{what: "Query by indexed field, in process, against PostgreSQL", unit: "x", target: 3, value: ratio("query-indexed", "per_second", "postgres-indexed", "per_second")},
-		{what: "Query by primary key, HTTP from wrk, against PostgreSQL", unit: "x", target: 0.5, value: ratio("query-point-http", "per_second", "postgres-point", "per_second")},
-		{what: "Query by indexed field, HTTP from wrk, against PostgreSQL", unit: "x", target: 0.5, value: ratio("query-indexed-http", "per_second", "postgres-indexed", "per_second")},
 		{what: "Scan that selects a tenth of the documents and returns two fields", unit: "documents/s", target: 1_000_000, value: one("query-scan", "per_second")},
-		{what: "COLLECT with two aggregates, against PostgreSQL", unit: "x", target: 1, value: ratio("postgres-collect", "ms", "query-collect", "ms")},
 		untargeted("COLLECT with two aggregates: time", "ms", "query-collect", "ms"),
+		untargeted("the same in PostgreSQL", "ms", "postgres-collect", "ms"),
 		untargeted("the same in SQLite", "ms", "sqlite-collect", "ms"),
 		{what: "Airports within two hops of 1,000, against PostgreSQL's recursive CTE", unit: "x", target: 5, floor: 2, value: ratio("postgres-twohop-recursive", "ms", "query-twohop", "ms")},
 		{what: "Airports within two hops of 1,000, against PostgreSQL's self-join", unit: "x", target: 5, floor: 2, value: ratio("postgres-twohop-join", "ms", "query-twohop", "ms")},
@@ -71,7 +64,7 @@ func seriesRows() []row {
 	}
 }
 
-// footprintRows footprintRows measure what a location and the console consume. A move is a transfer of log entries between
+// footprintRows measure what a location and the console consume. A move is a transfer of log entries between
 // two locations, which the planet page animates.
 func footprintRows() []row {
 	return []row{
@@ -88,7 +81,7 @@ func footprintRows() []row {
 	}
 }
 
-// importRows are the figures that bench/import.sh writes.
+// importRows are the figures that `bench/run.sh import` writes.
 func importRows() []row {
 	return []row{
 		{what: "`selvedge import` of small CSV rows, time against `\\copy`", unit: "x", target: 1.5, floor: 3, limit: true, value: ratio("import", "seconds", "postgres-copy", "seconds")},

@@ -2,7 +2,7 @@ package bench
 
 import "slices"
 
-// mqttRows are the figures that bench/mqtt.sh writes.
+// mqttRows are the figures that `bench/run.sh mqtt` writes.
 func mqttRows() []row {
 	beside := func(what, unit, workload string) []row {
 		return []row{

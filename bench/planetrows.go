@@ -1,10 +1,7 @@
 package bench
 
-// planetRows are the figures that bench/planet.sh writes.
+// planetRows are the figures that `bench/run.sh planet` writes.
 func planetRows() []row {
-	atMost := func(what, unit string, target float64, workload, name string) row {
-		return row{what: what, unit: unit, target: target, limit: true, value: one(workload, name)}
-	}
 	return []row{
 		atMost("300 locations: metadata of a lone entry", "bytes", 64, "trees", "metadata_bytes"),
 		atMost("Copies that an origin sends", "copies", 4, "trees", "copies"),

@@ -5,14 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
 
-// part is the generated text between two marker lines of the document.
+// beginMark starts the line above generated text. The rest of that line names the command that writes it.
+const beginMark = "<!-- figures: written by "
+
+// part is the generated text between a beginMark and the line end.
 type part struct {
-	begin, end string
-	tables     []table
+	end    string
+	tables []table
 }
 
 // table holds the figures of one topic. The only table of a part has no title, because the document gives it a heading.
@@ -23,23 +27,39 @@ type table struct {
 
 // partOf returns the part with the given name.
 func partOf(name string) (part, error) {
-	switch name {
-	case "":
-		return part{"<!-- figures: written by make bench -->", "<!-- end of figures -->", coreTables()}, nil
-	case "compute":
-		return part{"<!-- figures: written by bench/compute.sh -->", "<!-- end of figures of functions and pipelines -->", []table{{rows: computeRows()}}}, nil
-	case "planet":
-		return part{"<!-- figures: written by bench/planet.sh -->", "<!-- end of figures of many locations -->", []table{{rows: planetRows()}}}, nil
-	case "regions":
-		return part{"<!-- figures: written by bench/regions.sh -->", "<!-- end of figures of regions -->", []table{{rows: regionRows()}}}, nil
-	case "import":
-		return part{"<!-- figures: written by bench/import.sh -->", "<!-- end of figures of imports -->", []table{{rows: importRows()}}}, nil
-	case "streaming":
-		return part{"<!-- figures: written by bench/streaming.sh -->", "<!-- end of figures of streaming -->", []table{{rows: streamingRows()}}}, nil
-	case "mqtt":
-		return part{"<!-- figures: written by bench/mqtt.sh -->", "<!-- end of figures of MQTT -->", []table{{rows: mqttRows()}}}, nil
+	single := func(topic string, rows []row) part {
+		return part{"<!-- end of figures of " + topic + " -->", []table{{rows: rows}}}
 	}
-	return part{}, fmt.Errorf("the part %q: want compute, import, mqtt, planet, regions, streaming, or none for all others", name)
+	parts := map[string]part{
+		"":             {"<!-- end of figures -->", coreTables()},
+		"comparisons":  {"<!-- end of figures of comparisons -->", comparisonTables()},
+		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
+		"applications": single("applications", applicationRows()),
+		"compute":      single("functions and pipelines", computeRows()),
+		"import":       single("imports", importRows()),
+		"machines":     single("machines", machineRows()),
+		"mqtt":         single("MQTT", mqttRows()),
+		"planet":       single("many locations", planetRows()),
+		"regions":      single("regions", regionRows()),
+		"roles":        single("roles", roleRows()),
+		"streaming":    single("streaming", streamingRows()),
+		"streams":      single("streams", streamRows()),
+	}
+	if p, ok := parts[name]; ok {
+		return p, nil
+	}
+	return part{}, fmt.Errorf("the part %q: want %s, or none for the core workloads", name, strings.Join(slices.Sorted(maps.Keys(parts))[1:], ", "))
+}
+
+// find returns the offsets of the generated text in a document.
+func (p part) find(document []byte) (begin, end int, err error) {
+	above, _, found := bytes.Cut(document, []byte(p.end))
+	mark := above[max(bytes.LastIndex(above, []byte("<!--")), 0):]
+	_, text, closed := bytes.Cut(mark, []byte("-->"))
+	if !found || !closed || !bytes.HasPrefix(mark, []byte(beginMark)) {
+		return 0, 0, fmt.Errorf("the document lacks the lines %q and %q", beginMark+"... -->", p.end)
+	}
+	return len(above) - len(text), len(above), nil
 }
 
 // row is one published figure. A floor of 0 means half of the target, or twice the target of a limit.
@@ -48,11 +68,17 @@ type row struct {
 	target, floor float64
 	limit         bool // smaller is better
 	value         func(f figures) (value, spread float64, ok bool)
+	remark        func(f figures) string // follows the value; may be nil
 }
 
 // untargeted returns a row that gives an absolute figure and has no target.
 func untargeted(what, unit, workload, name string) row {
 	return row{what: what, unit: unit, value: one(workload, name)}
+}
+
+// atMost returns a row whose target is an upper limit.
+func atMost(what, unit string, target float64, workload, name string) row {
+	return row{what: what, unit: unit, target: target, limit: true, value: one(workload, name)}
 }
 
 // hasTarget reports whether the row has a target. Only a limit can have the target 0.
@@ -118,6 +144,9 @@ func (r *row) line(all figures) string {
 	if ok {
 		measured = strings.TrimSpace(number(v) + " " + r.unit)
 	}
+	if ok && r.remark != nil {
+		measured += r.remark(all)
+	}
 	if spread > 0 {
 		spreadText = number(spread)
 	}
@@ -130,30 +159,15 @@ func (r *row) line(all figures) string {
 	return fmt.Sprintf("| %s | %s | %s | %s |\n", r.what, measured, spreadText, target)
 }
 
-// provenance names the commit, the date and the machine of a run, from the notes that bench/machine.sh writes.
-func provenance(machine map[string]string) string {
-	var facts []string
-	for _, fact := range []struct{ label, key string }{{"commit ", "Selvedge"}, {"", "date"}, {"", "processor"}, {"", "memory"}, {"kernel ", "kernel"},
-		{"", "disk"}, {"", "go"}, {"load average before the run ", "load before"}, {"", "PostgreSQL"}, {"", "Redis"}, {"", "Mosquitto"}, {"", "wrk"}} {
-		if text := machine[fact.key]; text != "" && text != "absent" {
-			facts = append(facts, fact.label+text)
-		}
-	}
-	if len(facts) == 0 {
-		return ""
-	}
-	return "Run: " + strings.Join(facts, "; ") + ".\n\n"
-}
-
 // Report puts the figures of many runs, a line of JSON each, between the marks of a part of a document.
 func Report(results, document []byte, name string) ([]byte, error) {
 	in, err := partOf(name)
 	if err != nil {
 		return nil, err
 	}
-	begin, end := bytes.Index(document, []byte(in.begin)), bytes.Index(document, []byte(in.end))
-	if begin < 0 || end < begin {
-		return nil, fmt.Errorf("the document lacks the lines %q and %q", in.begin, in.end)
+	begin, end, err := in.find(document)
+	if err != nil {
+		return nil, err
 	}
 	all, notes, err := collect(results)
 	if err != nil {
@@ -161,8 +175,7 @@ func Report(results, document []byte, name string) ([]byte, error) {
 	}
 	var b strings.Builder
 	b.Write(document[:begin])
-	b.WriteString(in.begin + "\n\n")
-	b.WriteString(provenance(notes["machine"]))
+	b.WriteString("\n\n" + notes.line())
 	for _, t := range in.tables {
 		if t.title != "" {
 			b.WriteString("### " + t.title + "\n\n")
@@ -178,8 +191,8 @@ func Report(results, document []byte, name string) ([]byte, error) {
 }
 
 // collect reads results. Lines that are not JSON are refused: a run that failed must not look like one that was left out.
-func collect(results []byte) (figures, map[string]map[string]string, error) {
-	all, notes := figures{}, map[string]map[string]string{}
+func collect(results []byte) (figures, runNotes, error) {
+	all, notes := figures{}, runNotes{}
 	for line := range bytes.Lines(results) {
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
@@ -194,8 +207,8 @@ func collect(results []byte) (figures, map[string]map[string]string, error) {
 		for name, v := range r.Figures {
 			all[r.Name][name] = append(all[r.Name][name], v)
 		}
-		if len(r.Notes) > 0 {
-			notes[r.Name] = r.Notes
+		if r.Name == "machine" {
+			notes = append(notes, r.Notes)
 		}
 	}
 	return all, notes, nil
@@ -204,6 +217,8 @@ func collect(results []byte) (figures, map[string]map[string]string, error) {
 // number shows three or four digits that count.
 func number(v float64) string {
 	switch {
+	case v < 0:
+		return "-" + number(-v)
 	case v >= 1000 || v == float64(int64(v)):
 		return thousands(int64(v + 0.5))
 	case v >= 100:

@@ -1,6 +1,6 @@
 package bench
 
-// streamingRows are the figures that bench/streaming.sh writes.
+// streamingRows are the figures that `bench/run.sh streaming` writes.
 func streamingRows() []row {
 	const rate, unit = "events_per_core_second", "events per processor second"
 	keyed := func(what, run string, target float64) row {
@@ -14,6 +14,7 @@ func streamingRows() []row {
 		{what: "the same against Flink", unit: "x", target: 1, value: ratio("keyed-origin-1000000", rate, "flink-keyed", rate)},
 		keyed("10,000,000 keys", "origin-10000000", 25_000),
 		{what: "peak memory of that run", unit: "MiB", target: 640, limit: true, value: one("keyed-origin-10000000", "peak_mib")},
+		atMost("Devices at three locations: peak memory of a location", "MiB", 1024, "devices", "peak_mib"),
 		{what: "Cells applied at another location", unit: "per processor second", target: 150_000, value: one("cells", "per_core_second")},
 		{what: "One event beside 100,000 keys, until it is committed, p50", unit: "ms", target: 3, limit: true, value: one("keyed-origin-100000", "single_p50_ms")},
 		{what: "Sliding window of 5,000 rows against 10", unit: "x", target: 2, limit: true, value: ratio("sliding", "cpu_us_per_row_5000", "sliding", "cpu_us_per_row_10")},

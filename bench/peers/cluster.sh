@@ -11,6 +11,14 @@ start_postgres() {
 	stopped+=("$postgres_pid")
 }
 
+# Backends that are just ending may be counted nowhere; such a one has no command line any more.
+no_backends() {
+	local pid
+	for pid in $(pgrep -P "$postgres_pid"); do
+		grep -qaE 'checkpointer|writer|walwriter|autovacuum|replication' "/proc/$pid/cmdline" || return 1
+	done
+}
+
 psql() { "$bin/psql" -X -q -A -t -v ON_ERROR_STOP=1 -h 127.0.0.1 -p "$pg_port" -U bench postgres "$@"; }
 
 pg=$work/postgres

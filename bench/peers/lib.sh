@@ -53,6 +53,14 @@ tree_seconds() {
 
 difference() { awk -v a="$1" -v b="$2" 'BEGIN { printf "%.2f", b - a }'; }
 
+# microseconds_each SECONDS COUNT
+microseconds_each() { awk -v s="$1" -v n="$2" 'BEGIN { printf "%.2f", s * 1e6 / n }'; }
+
+need_wrk() {
+	command -v wrk >/dev/null || { echo "install wrk, which generates the load over HTTP" >&2; exit 1; }
+	note wrk "$(wrk -v | sed -n 1p | cut -d' ' -f1-2)"
+}
+
 # free_port N: a port that nobody listens on, from N on.
 free_port() {
 	local port=$1

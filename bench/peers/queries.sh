@@ -8,6 +8,7 @@ source "$(dirname "$0")/lib.sh"
 rounds=${1:-3}
 documents=${BENCH_DOCUMENTS:-1000000}
 seconds=${BENCH_SHORT:-10} warmup=$((warmup < 2 ? warmup : 2))
+need_wrk
 build_driver testdata/clients
 postgres_settings='shared_buffers = 2GB
 work_mem = 256MB
@@ -59,14 +60,6 @@ lookups() {
 	rate=$(awk '/^tps/ { print $3 }' "$work/pgbench.txt")
 	# Backends have ended with their connections: their time is the server's children's.
 	say "{\"name\":\"postgres-$1\",\"figures\":{\"per_second\":$rate,\"server_cpu_us\":$(awk -v a="$before" -v b="$(backends_seconds)" -v n="$used" 'BEGIN { printf "%.2f", (b - a) * 1e6 / n }')}}"
-}
-
-# Backends that are just ending may be counted nowhere; such a one has no command line any more.
-no_backends() {
-	local pid
-	for pid in $(pgrep -P "$postgres_pid"); do
-		grep -qaE 'checkpointer|writer|walwriter|autovacuum|replication' "/proc/$pid/cmdline" || return 1
-	done
 }
 
 backends_seconds() { tree_seconds "$postgres_pid"; }

@@ -18,12 +18,13 @@ loaded() { [ "$(redis-cli -p "$port" ping)" = PONG ]; }
 measure() { redis-benchmark -p "$port" -c "$writers" -n "$1" -r 1000000 -d 100 -t set --csv | awk -F'"' '/^"SET"/ { print $4, $10, $14 }'; }
 
 run_redis() {
-	local warm before used figures held counted
+	local warm sets before used figures held counted
 	mkdir -p "$work/redis"
 	start_redis
 	warm=$(measure $((warmup * 40000)) | cut -d' ' -f1)
+	sets=$((${warm%.*} * seconds))
 	before=$(tree_seconds "$redis_pid")
-	read -ra figures <<<"$(measure "$(awk -v r="$warm" -v s="$seconds" 'BEGIN { printf "%d", r * s }')")"
+	read -ra figures <<<"$(measure "$sets")"
 	used=$(difference "$before" "$(tree_seconds "$redis_pid")")
 	held=$(redis-cli -p "$port" dbsize)
 	end_hard "$redis_pid"
@@ -31,7 +32,7 @@ run_redis() {
 	counted=$(redis-cli -p "$port" dbsize)
 	end_hard "$redis_pid"
 	rm -rf "$work/redis"
-	say "{\"name\":\"redis-set\",\"figures\":{\"per_second\":${figures[0]},\"p50_ms\":${figures[1]},\"p99_ms\":${figures[2]},\"server_cpu_seconds\":$used,\"acknowledged\":$held,\"counted\":$counted},\"notes\":{\"durability\":\"appendonly yes, appendfsync always\",\"file_system\":\"$disk\"}}"
+	say "{\"name\":\"redis-set\",\"figures\":{\"per_second\":${figures[0]},\"p50_ms\":${figures[1]},\"p99_ms\":${figures[2]},\"server_cpu_us\":$(microseconds_each "$used" "$sets"),\"server_cpu_seconds\":$used,\"acknowledged\":$held,\"counted\":$counted},\"notes\":{\"durability\":\"appendonly yes, appendfsync always\",\"file_system\":\"$disk\"}}"
 	[ "$counted" -eq "$held" ] || { echo "Redis lost writes" >&2; exit 1; }
 }
 

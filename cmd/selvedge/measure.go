@@ -140,7 +140,7 @@ func (a *app) benchReportCommand() *cobra.Command {
 			return os.WriteFile(args[1], out, 0o644)
 		},
 	}
-	c.Flags().StringVar(&part, "part", "", "compute for the tables of functions and pipelines, import for those of imports, mqtt for those of MQTT, streaming for those of state at size, planet for those of many locations, regions for those of regions; without it all others")
+	c.Flags().StringVar(&part, "part", "", "section to write: applications, comparisons, compute, import, machines, mqtt, planet, promises, regions, roles, streaming or streams; without it the core workloads")
 	return c
 }
 

@@ -1,0 +1,267 @@
+# The parts of bench/run.sh; sourced, not run. A part appends lines of JSON to $RESULTS, and keeps its data in $folder.
+seconds=${BENCH_SECONDS:-30} warmup=${BENCH_WARMUP:-10} rounds=${BENCH_ROUNDS:-3} short=${BENCH_SHORT:-10}
+short_warmup=$((warmup < 2 ? warmup : 2))
+events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
+compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
+
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines planet regions)
+declare -A parts_of=(
+	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
+	[core]='insert set queries reads replicate bootstrap series footprint console'
+	[import]=import
+	[streams]='sockets idle-streams live-queries'
+	[mqtt]=mqtt
+	[compute]='functions pipelines'
+	[applications]=applications
+	[streaming]='keyed incremental deliveries flink most-keys devices'
+	[promises]='commits bulk'
+	[roles]='permissions idle-fabrics'
+	[machines]='three-machines shipping'
+	[planet]='many-locations born simulator trees'
+	[regions]=regions
+)
+
+# What is built or installed for a part. ./PACKAGE stands for its test binary.
+declare -A needs=(
+	[queries]=testdata/clients
+	[ycsb]='testdata/clients mongodb'
+	[jetstream]=testdata/jetstream
+	[reads]=./fabric/sequencer
+	[series]=./series
+	[console]=browser
+	[mqtt]=mqttload
+	[functions]='./compute/quickjs ./compute/sandbox'
+	[pipelines]=./compute/pipeline/flow
+	[applications]='./cmd/selvedge ./api/enduser ./api/membership ./compute/quickjs'
+	[keyed]=./fabric
+	[flink]=flink
+	[devices]=./apptest
+	[commits]=./fabric
+	[permissions]='./gateway/http ./access/guard'
+	[idle-fabrics]=./node
+	[three-machines]=./apptest
+	[shipping]=./node
+)
+
+# record keeps results, and fails if there are none.
+record() { tee -a "$RESULTS" | grep .; }
+
+# lengths TEXT: the rounds and sizes of this part, for the Run line.
+lengths() { printf '{"name":"machine","notes":{"part":"%s","lengths":"%s"}}\n' "$part" "$1" >>"$RESULTS"; }
+
+# bench WORKLOAD FLAG...
+bench() { (cd "$folder" && "$PROGRAM" bench "$1" --duration "${short}s" --warmup "${short_warmup}s" --port "${BENCH_PORT:-18400}" "${@:2}") | record; }
+
+in_rounds() { for _ in $(seq "$rounds"); do "$@"; done; }
+
+# peer SCRIPT LENGTHS
+peer() {
+	lengths "$2"
+	"bench/peers/$1.sh" "$rounds"
+}
+
+test_binary() { echo "$tools/${1##*/}.test"; }
+
+# go_test PACKAGE FLAG...: prints the output of the package's test binary, to standard error if it fails.
+go_test() {
+	local output
+	output=$(cd "$1" && TMPDIR=$folder SELVEDGE_BINARY=$PROGRAM "$(test_binary "$1")" -test.timeout 30m "${@:2}") || { echo "$output" >&2; return 1; }
+	echo "$output"
+}
+
+# go_bench PACKAGE PATTERN FLAG...: the result go-NAME has the time of an operation as "us" and "ms", and each metric under its unit.
+go_bench() {
+	go_test "$1" -test.run '^$' -test.bench "$2" "${@:3}" | awk '/^Benchmark/ && NF >= 4 {
+		name = substr($1, 10); sub(/-[0-9]+$/, "", name)
+		printf "{\"name\":\"go-%s\",\"figures\":{\"iterations\":%s", name, $2
+		for (i = 3; i < NF; i += 2) {
+			if ($(i + 1) == "ns/op") printf ",\"us\":%g,\"ms\":%g", $i / 1e3, $i / 1e6
+			else printf ",\"%s\":%s", $(i + 1) == "events/s" ? "events_per_second" : $(i + 1), $i
+		}
+		print "}}"
+	}' | record
+}
+
+part_insert() { peer postgres "$compared"; }
+part_set() { peer redis "$compared"; }
+part_queries() { peer queries "$rounds × $brief, $documents documents"; }
+part_ycsb() { peer ycsb "$compared, ${BENCH_RECORDS:-1000000} records"; }
+part_jetstream() { peer jetstream "$compared, ${BENCH_MESSAGES:-1000000} messages"; }
+part_import() { peer copy "$rounds × ${BENCH_ROWS:-1000000} rows"; }
+part_mqtt() { peer mosquitto "$compared, ${BENCH_CONNECTIONS:-10000} connections for ${BENCH_FLEET_SECONDS:-60} s"; }
+part_flink() { peer flink "$rounds × $events events"; }
+part_bulk() { peer bulk "$rounds × 30000 documents"; }
+part_regions() { bench/regions.sh "$RESULTS"; }
+
+part_visibility() {
+	lengths "$compared"
+	in_rounds bench visibility --wan real --rate 1000 --duration "${seconds}s" --warmup "${warmup}s"
+}
+
+part_catch_up() {
+	lengths "$rounds × $documents entries"
+	in_rounds bench catch-up --documents "$documents" --rate 1000
+}
+
+part_apply() {
+	lengths "$rounds × $brief"
+	in_rounds bench apply
+}
+
+part_reads() {
+	lengths "$brief"
+	bench read --documents 100000 --writers 16
+	bench read-http --documents 100000 --rate 2000
+	go_test ./fabric/sequencer -test.run '^$' -test.bench 'Sequence$' -test.benchmem -test.count "$rounds" |
+		awk '/^BenchmarkSequence/ { printf "{\"name\":\"sequencer\",\"figures\":{\"us_per_commit\":%.3f,\"allocs_per_commit\":%d}}\n", $3 / 1000, $7 }' | record
+}
+
+part_replicate() {
+	lengths "$brief"
+	bench wire
+	bench replicate --rate 4000
+	grep -q commits_per_second "$RESULTS" || bench replicate --rate 1500 # the search only goes upwards
+}
+
+part_bootstrap() {
+	lengths "$documents documents"
+	bench bootstrap --documents "$documents" --rate 500
+}
+
+part_series() {
+	lengths "$brief"
+	go_test ./series -test.v -test.run 'BlocksAreSmall$' |
+		awk '/bytes a point/ { n = $0; sub(/ bytes a point.*/, "", n); sub(/.*: /, "", n); if (/machine/) m = n; if (/counter/) c = n; if (/gauge/) g = n }
+			END { if (m && c && g) printf "{\"name\":\"series\",\"figures\":{\"machine_bytes\":%s,\"counter_bytes\":%s,\"gauge_bytes\":%s}}\n", m, c, g }' | record
+	bench points
+	bench rollups
+}
+
+part_footprint() {
+	lengths "$short s after 2 s"
+	bench footprint --warmup 2s
+}
+
+part_console() {
+	(cd apptest/console && SELVEDGE_BINARY=$PROGRAM FIGURES=$folder/figures node run.mjs speed)
+	git ls-files console/index.html console/style.css console/app console/pages console/vendor | grep -vE 'package|build\.mjs' | while read -r name; do
+		gzip -9c "$name" | wc -c
+	done | awk '{ n += $1 } END { printf "{\"name\":\"console-files\",\"figures\":{\"compressed_mib\":%.3f}}\n", n / 1048576 }' | record
+	node -e '
+		for (const line of require("fs").readFileSync(process.argv[1], "utf8").trim().split("\n")) {
+			const { what, ...figures } = JSON.parse(line)
+			const name = what.startsWith("first view") ? "console-first-view" : "console-planet-" + what.match(/(\d+) locations/)[1]
+			console.log(JSON.stringify({ name, figures }))
+		}' "$folder/figures" | record
+}
+
+part_sockets() {
+	lengths "$brief"
+	bench publish-single --writers 64
+	bench publish-ahead --writers 1024
+	bench subscribe --locations 1 --rate 20000
+	bench subscribe --locations 2 --wan real --rate 1000
+	bench subscribers
+}
+
+part_idle_streams() { bench streams --documents 100000; }
+
+part_live_queries() {
+	lengths "$brief"
+	bench live-queries --writers 16
+}
+
+part_functions() {
+	lengths "$brief, $((2 * short)) s beside another function"
+	go_bench ./compute/quickjs 'WarmCall$' -test.count "$rounds"
+	go_bench ./compute/sandbox 'Process$' -test.count "$rounds"
+	bench functions
+	bench functions-beside --duration "$((2 * short))s" --rate 200
+}
+
+part_pipelines() {
+	lengths "$brief"
+	go_bench ./compute/pipeline/flow '(Filter|TumblingWindowOf10000Keys|Pattern)$' -test.count "$rounds"
+	bench pipelines
+}
+
+part_applications() {
+	lengths "$rounds × 1 s"
+	go_bench ./cmd/selvedge 'UnchangedApply|SaveToAnswer' -test.count "$rounds"
+	go_bench ./api/enduser CachedToken -test.count "$rounds"
+	go_bench ./api/membership 'MillionMemberships/./^10$' -test.count "$rounds"
+	go_bench ./compute/quickjs 'ColdStart|WarmCall|FirstUse' -test.count "$rounds"
+}
+
+# In the next four parts the warm-up is a pause for compactions, which must not shrink with BENCH_WARMUP.
+part_keyed() {
+	lengths "$events events"
+	bench keyed --warmup 2s --documents "$events" --keys 1000
+	bench keyed --warmup 2s --documents "$events" --keys 1000 --placement key
+	bench keyed --warmup 2s --documents "$events" --keys 100000
+	bench sliding --warmup 2s --documents $((events / 10))
+	go_test ./fabric -test.run '^$' -test.bench 'CellsApplied$' -test.benchtime 400x |
+		awk '$6 == "cells/core-s" { printf "{\"name\":\"cells\",\"figures\":{\"per_core_second\":%.0f}}\n", $5 }' | record
+}
+
+part_most_keys() { bench keyed --warmup 2s --documents 20000000 --keys 10000000; }
+
+part_incremental() {
+	lengths "$short s"
+	bench live-grouped --warmup 10s --documents 100000
+	bench live-grouped --warmup 2s --documents 10000
+	bench materialized-join --warmup 2s --documents 100000
+}
+
+part_deliveries() {
+	bench parked --warmup 2s --documents 1000000
+	bench backlog --warmup 2s --documents 1000000
+	bench sinks --warmup 2s --documents 20000
+}
+
+part_devices() {
+	export SELVEDGE_TEST_DEVICES=${BENCH_DEVICES:-1000000}
+	lengths "$SELVEDGE_TEST_DEVICES devices"
+	go_test ./apptest -test.v -test.run '^TestManyDevices$' | sed -n 's/.*at most \([0-9]*\) MiB resident.*/\1/p' | sort -n |
+		sed -n '$s/.*/{"name":"devices","figures":{"peak_mib":&}}/p' | record
+}
+
+part_commits() {
+	lengths "$rounds × 30000 commits"
+	go_bench ./fabric 'Promises$|Decrement$' -test.benchtime 30000x -test.count "$rounds"
+}
+
+part_permissions() {
+	lengths "$brief"
+	go_bench ./gateway/http Permission/role -test.count "$rounds"
+	go_bench ./access/guard 'RowRule/(Documents|Projection|Count)' -test.count "$rounds"
+	bench tenants --writers 32 --rate 200
+}
+
+part_idle_fabrics() {
+	lengths "$((3 * short)) s"
+	go_bench ./node 'IdleFabrics/^fra$' -test.benchtime 1x -idle.watch "$((3 * short))s"
+}
+
+# The benchmark logs the samples of each figure as "FILE:LINE: UNIT: [A B C]".
+part_three_machines() {
+	lengths "3 × $seconds s of inserts, 5 × $((seconds * 200)) ms of reads"
+	go_test ./apptest -test.v -test.run '^$' -test.bench 'Machines$' -test.benchtime 1x -machines.round "${seconds}s" | awk '/: \[[0-9. ]+\]$/ {
+		gsub(/[][]/, ""); sub(/:$/, "", $2)
+		for (i = 3; i <= NF; i++) printf "{\"name\":\"machines\",\"figures\":{\"%s\":%s}}\n", $2, $i
+	}' | record
+}
+
+part_shipping() {
+	lengths "$rounds × 2 runs of each side"
+	go_bench ./node 'Shipping$' -test.benchtime 1x -test.count "$rounds"
+}
+
+part_many_locations() {
+	lengths "$((6 * short)) s"
+	bench many-locations --locations 200 --rate 110 --duration "$((6 * short))s"
+}
+
+part_born() { bench born --documents 1790000; }
+part_simulator() { bench simulator --locations 200 --duration 60s; }
+part_trees() { bench trees --locations 300 --duration 1s; }

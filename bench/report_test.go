@@ -1,0 +1,52 @@
+package bench
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestReportNamesEveryCommitAndLength(t *testing.T) {
+	t.Parallel()
+	results := `{"name":"machine","notes":{"Selvedge":"abc","load before":"0.1"}}
+{"name":"machine","notes":{"part":"insert","lengths":"3 × 5 s"}}
+{"name":"machine","notes":{"Selvedge":"def","load before":"2.0"}}
+{"name":"machine","notes":{"part":"ycsb","lengths":"3 × 5 s"}}
+{"name":"selvedge-go-ycsb-a","figures":{"per_second":900,"server_cpu_us":30,"client_cpu_us":20}}
+{"name":"mongodb-go-ycsb-a","figures":{"per_second":1000}}
+{"name":"apply","figures":{"ratio":0.6}}
+`
+	out, err := Report([]byte(results), []byte(beginMark+"hand -->\n<!-- end of figures of comparisons -->"), "comparisons")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"Run: commit abc and def; load average before the run 0.1.\nLengths: 3 × 5 s (`insert`, `ycsb`).\n",
+		"| 0.90 x |  | 1.50, **below the floor of 1** |", "| 0.60 x |  | 0.40, missed |", "| YCSB A | 900 /s; server 30 µs; client 20 µs |"} {
+		if !strings.Contains(string(out), want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
+
+func TestScriptWritesEverySectionOfTheManual(t *testing.T) {
+	t.Parallel()
+	document, err := os.ReadFile("../docs/benchmarks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	script, err := os.ReadFile("parts.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, sections, _ := strings.Cut(string(script), "sections=(")
+	sections, _, _ = strings.Cut(sections, ")")
+	headings := strings.Count(string(document), "\n## ")
+	for name := range strings.FieldsSeq(sections) {
+		if document, err = Report(nil, document, strings.TrimPrefix(name, "core")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if text := string(document); strings.Contains(text, "\nRun: ") || strings.Count(text, "\n## ") != headings {
+		t.Errorf("a report without results has left an earlier run, or removed a heading:\n%s", text)
+	}
+}
