@@ -30,6 +30,7 @@ func (d *Dev) tuneForLargePlanet() {
 	d.shared.ping, d.shared.tailBytes, d.shared.compares = largePingInterval, largeTailBytes, largeReconcileInterval
 	d.shared.memtables, d.shared.recentKeys = largeMemtables, largeRecentKeys
 	d.shared.exchange, d.shared.decoded = mesh.NewExchange(d.shared.env.Clock), &replication.DecodeCache{}
+	d.shared.load = &replication.ProcessLoad{}
 	if d.cfg.OwnsProcess {
 		tuneProcess(len(d.cfg.Places))
 	}

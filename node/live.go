@@ -343,6 +343,9 @@ func (n *Node) SelfState(tenant, name string) (api.SelfState, error) {
 		out.Waits = append(out.Waits, api.Wait{Origin: w.Origin, Entry: w.Entry, Reason: w.Reason, ForMs: w.Millis, Entries: int64(w.Entries), Pulling: w.Pulling})
 	}
 	for _, p := range status.Peers {
+		if p.Idle {
+			p.Silent = 0 // no heartbeat is due, and the link would break if the peer were silent
+		}
 		out.Peers = append(out.Peers, api.PeerState{Name: p.Name, Connected: p.Connected, RTTMs: float64(p.RTT), OffsetMs: float64(p.Offset),
 			SilentMs: p.Silent, WaitingEntries: int64(p.Lag), WaitingBytes: int64(p.LagBytes)})
 	}

@@ -62,6 +62,7 @@ type shared struct {
 	plans      *replication.Plans
 	ping       time.Duration            // between two pings of a stream, 0 for the usual time
 	decoded    *replication.DecodeCache // nil unless very many locations share the process
+	load       *replication.ProcessLoad // likewise
 	tailBytes  int                      // of the changelog in memory, for each fabric; zero for the default
 	recentKeys int                      // that the sequencer of each fabric remembers; zero for the default
 	memtables  int                      // that a store holds at most; zero for the default

@@ -52,7 +52,7 @@ type Progress struct {
 	// Rests says that nobody else takes part, that nothing changes, and that
 	// nobody waits for Vouched to go on.
 	Rests bool
-	// Quiet says the same of a fabric in which others take part. Only looked at with planned links.
+	// Quiet says the same of a fabric in which others take part. Only looked at with planned links or Config.SuspendIdle.
 	Quiet bool
 }
 
@@ -109,6 +109,8 @@ type Config struct {
 	// late is so for want of processor time. So beats and claims are rarer, and repair is more patient.
 	OneProcess bool
 	Decoded    *DecodeCache // shared by the locations of such a process; nil elsewhere
+	// SuspendIdle allows a full mesh to suspend its heartbeats while the fabric is idle.
+	SuspendIdle bool
 	// Generation is 0 until the fabric first moves to another machine of the location. From then on, every Machine with this Fabric
 	// and Start needs a larger one than the last, also after a rejoin, up to MaxGeneration.
 	Generation uint32

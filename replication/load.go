@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -11,7 +12,10 @@ import (
 
 const (
 	loadThreshold = 20               // entries per second
-	pauseEach     = time.Millisecond // per member
+	pauseEach     = time.Millisecond // per member, or per active runner
+
+	activeThreshold = 40                     // runners of full meshes that apply entries within a second
+	maxMeshPause    = 150 * time.Millisecond // less than directWait, after which a peer would ask for entries again
 )
 
 // load tracks the recent rate of applied entries.
@@ -37,12 +41,48 @@ func (l *load) pause(now time.Duration, applied uint64, members int) time.Durati
 	return time.Duration(members) * pauseEach
 }
 
-func (r *Runner) pauseUnderLoad() {
-	m := r.machine
-	if !m.cfg.OneProcess || !sparse(m) {
-		return
+// ProcessLoad counts the runners of full meshes that apply entries in one process. Many small fabrics, such as regions, load its cores
+// as one large fabric does, although none of them is busy by itself. The zero value is ready to use.
+type ProcessLoad struct {
+	mu                sync.Mutex
+	second            time.Duration // monotonic, truncated
+	current, previous int           // active runners in this second and in the one before
+}
+
+// pause returns how long a runner waits after a step, given its total of applied entries.
+func (p *ProcessLoad) pause(l *load, now time.Duration, applied uint64) time.Duration {
+	if applied == l.applied {
+		return 0
 	}
-	if pause := r.load.pause(r.cfg.Clock.Monotonic(), m.count.EntriesApplied, len(m.origins)); pause > 0 {
+	l.applied = applied
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if second := now.Truncate(time.Second); second > p.second {
+		if second-p.second > time.Second {
+			p.current = 0
+		}
+		p.second, p.current, p.previous = second, 0, p.current
+	}
+	if l.since != p.second {
+		l.since = p.second
+		p.current++
+	}
+	if p.previous < activeThreshold {
+		return 0
+	}
+	return min(time.Duration(p.previous)*pauseEach, maxMeshPause)
+}
+
+func (r *Runner) pauseUnderLoad() {
+	var pause time.Duration
+	switch m := r.machine; {
+	case !m.cfg.OneProcess:
+	case sparse(m):
+		pause = r.load.pause(r.cfg.Clock.Monotonic(), m.count.EntriesApplied, len(m.origins))
+	case r.cfg.Load != nil:
+		pause = r.cfg.Load.pause(&r.load, r.cfg.Clock.Monotonic(), m.count.EntriesApplied)
+	}
+	if pause > 0 {
 		_ = env.Sleep(r.ctx, r.cfg.Clock, pause) // the caller sees the end of the context
 	}
 }

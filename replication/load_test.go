@@ -31,3 +31,25 @@ func TestPausesOnlyUnderSteadyWrites(t *testing.T) {
 		}
 	}
 }
+
+// TestManySmallFabricsPause lets runners apply two entries a second each.
+func TestManySmallFabricsPause(t *testing.T) {
+	t.Parallel()
+	for runners, want := range map[int]time.Duration{30: 0, 100: 100 * pauseEach, 1000: maxMeshPause} {
+		var process ProcessLoad
+		var last time.Duration
+		loads, now := make([]load, runners), time.Hour
+		for applied := range uint64(4) {
+			now += time.Second / 2
+			for i := range loads {
+				last = process.pause(&loads[i], now, applied+1)
+			}
+		}
+		if last != want {
+			t.Errorf("%d runners: a pause of %v, want %v", runners, last, want)
+		}
+		if got := process.pause(&loads[0], now+5*time.Second, 5); got != 0 {
+			t.Errorf("%d runners: an entry after a rest is followed by a pause of %v", runners, got)
+		}
+	}
+}

@@ -72,6 +72,7 @@ type Heartbeat struct {
 	Credit  Credit     // as in the message of its own, which may have been lost
 	Joining bool       // as in Hello: no state yet
 	Ask     bool       // answer at once, and for a second to come tell at once of what changes
+	Idle    bool       // the sender needs no heartbeats (idle.go)
 	// Deaf lists members that the sender does not hear itself, so that others
 	// pass on what those last said.
 	Deaf []clock.Origin

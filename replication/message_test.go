@@ -17,7 +17,7 @@ func samples() []replication.Message {
 			Wall: 1_700_000_000_000, Vector: v, End: 1<<40 + 5, Chain: 99, KnownOf: 7, Known: 12, KnownChain: 13,
 		},
 		replication.Entries{Pulled: true, Final: true, Generation: 4, Sent: 1 << 40, Last: 77, Batch: []byte("batch")},
-		replication.Heartbeat{Vector: v, Vouched: 1 << 41, End: 5, Wall: -3, Mono: 12, Echo: -1, Held: 4, Credit: replication.Credit{Generation: 1, Consumed: 2}, Joining: true, Deaf: []clock.Origin{2, 65537}},
+		replication.Heartbeat{Vector: v, Vouched: 1 << 41, End: 5, Wall: -3, Mono: 12, Echo: -1, Held: 4, Credit: replication.Credit{Generation: 1, Consumed: 2}, Joining: true, Idle: true, Deaf: []clock.Origin{2, 65537}},
 		replication.Said{Origin: 2, Vouched: 3, End: 4, Vector: v},
 		replication.Pull{Origin: 3, After: 4, UpTo: 5, Credit: 6},
 		replication.Credit{Generation: 9, Consumed: 1 << 50},

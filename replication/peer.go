@@ -38,6 +38,7 @@ type peer struct {
 	follows    followList
 	beats      beats
 	deaf       unheardMembers
+	idle       idleFlags
 }
 
 // hellos is how far the greeting is.
@@ -67,7 +68,7 @@ type heard struct {
 // open begins a session.
 func (p *peer) open(now int64) {
 	p.up, p.ready, p.hellos.greeted, p.refused = true, false, false, 0
-	p.deaf, p.hellos.ignored = unheardMembers{}, 0
+	p.deaf, p.idle, p.hellos.ignored = unheardMembers{}, idleFlags{}, 0
 	p.heard.mono, p.hellos.at, p.opened, p.deafAt = -1, now, now, now-beatIdle
 	p.in, p.passed, p.eager = incoming{session: p.in.session + 1}, nil, eagerState{asking: true}
 	p.lastAt, p.follows.confirmed, p.follows.at, p.beats = now, 0, 0, beats{within: beatIdle, promised: beatIdle}
@@ -137,7 +138,7 @@ func (m *Machine) onHello(p *peer, h Hello) {
 	p.hellos.greeted = p.hellos.greeted || h.Echo == m.cfg.Start
 	inherited := m.cfg.isSuccessor() && !p.hellos.everGreeted
 	p.hellos.everGreeted = p.hellos.everGreeted || p.hellos.greeted
-	p.feature = h.Feature
+	p.feature, p.idle.received = h.Feature, false
 	if another || !p.heard.timed { // heartbeats tell it better, and how late they are
 		p.heard.offset = h.Wall + p.rtt()/2 - m.now.Wall
 	}

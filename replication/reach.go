@@ -56,6 +56,7 @@ func announceLoss(m *Machine) {
 	}
 	for _, p := range m.peers {
 		p.beatAt, p.deafAt = min(p.beatAt, m.now.Mono-beatIdle), m.now.Mono-beatIdle
+		p.idle.sent = false
 	}
 }
 

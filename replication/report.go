@@ -83,7 +83,7 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 	if !m.ownLogHolds(p, h.Vector.At(m.cfg.Self)) {
 		return
 	}
-	p.heard.vector, p.heard.end = h.Vector, h.End
+	p.heard.vector, p.heard.end, p.idle.received = h.Vector, h.End, h.Idle
 	offered(m, p)
 	m.setJoining(p, h.Joining, h.Vector)
 	if sparse(m) && !h.Joining && p.out.version == 0 && p.out.feed(m.cfg.Self) == nil {
@@ -191,7 +191,7 @@ func (m *Machine) deaf() []clock.Origin {
 	const most = 256
 	var out []clock.Origin
 	for _, o := range m.origins {
-		if counted(o) && o.id != m.cfg.Self && (m.now.Mono-o.said.at >= deafAfter || disconnected(m, o)) && len(out) < most {
+		if counted(o) && o.id != m.cfg.Self && (overdue(m, o) || disconnected(m, o)) && len(out) < most {
 			out = append(out, o.id)
 		}
 	}
@@ -375,12 +375,15 @@ func (m *Machine) beatDue(p *peer) int64 {
 		return nextBeat(m, p)
 	case changed:
 		return p.beatAt + max(beatBusy, int64(len(m.peers))*beatShare)
+	case suspended(m, p):
+		return nextIdleReport(p.beatAt)
 	}
 	return p.beatAt + beatIdle
 }
 
 func (m *Machine) heartbeat(p *peer, deaf []clock.Origin) {
 	p.beatAt, p.beatVer = m.now.Mono, m.assess.version
+	idle := announceIdle(m, p, len(deaf) == 0)
 	if m.now.Mono-p.deafAt < beatIdle {
 		deaf = nil // all others are asked, too, each at its own time
 	} else if len(deaf) > 0 {
@@ -389,7 +392,7 @@ func (m *Machine) heartbeat(p *peer, deaf []clock.Origin) {
 	h := Heartbeat{
 		Vector: m.progress.Vector, Vouched: m.progress.Vouched, End: m.progress.OwnEnd,
 		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(),
-		Joining: m.joining() || m.sink.active, Deaf: deaf, Ask: m.asks(p),
+		Joining: m.joining() || m.sink.active, Deaf: deaf, Ask: m.asks(p), Idle: idle,
 	}
 	if p.heard.mono >= 0 {
 		h.Echo, h.Held = p.heard.mono, m.now.Mono-p.heard.at
@@ -439,7 +442,7 @@ func (m *Machine) NextWake() int64 {
 		return m.sleep
 	}
 	next := m.now.Mono + idleBeatInterval(m)
-	if rests(m) {
+	if rests(m) || allSuspended(m) {
 		next = math.MaxInt64
 	}
 	if m.assess.dirty {

@@ -45,6 +45,8 @@ type RunnerConfig struct {
 	// ReadOnly says that the fabric's store takes no writes: others still get what is here, and nothing is asked of them or
 	// taken in.
 	ReadOnly bool
+	// Load is shared by the runners of a process with Config.OneProcess, and nil elsewhere.
+	Load *ProcessLoad
 	// Founders tells what Progress.Founders is.
 	Founders func() []clock.Origin
 }
@@ -198,7 +200,7 @@ func (r *Runner) show() {
 	r.shown.Unlock()
 	if r.cfg.OnClock != nil {
 		for i := range status.Peers {
-			if p := &status.Peers[i]; p.Connected && p.Silent >= 0 {
+			if p := &status.Peers[i]; p.Connected && p.Silent >= 0 && !p.Idle {
 				r.cfg.OnClock(p.Name, p.Offset, p.Silent)
 			}
 		}
@@ -245,7 +247,7 @@ func (r *Runner) take(in input) {
 func (r *Runner) progress() Progress {
 	p := ProgressOf(r.cfg.Fabric.Progress())
 	p.Rests = r.cfg.Fabric.IdleAlone()
-	if plans := r.cfg.Machine.Plans; plans != nil && len(p.Members.Members()) > plans.Mesh() {
+	if plans := r.cfg.Machine.Plans; r.cfg.Machine.SuspendIdle || plans != nil && len(p.Members.Members()) > plans.Mesh() {
 		p.Quiet = r.cfg.Fabric.Idle()
 	}
 	if r.cfg.System != nil {

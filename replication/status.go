@@ -75,6 +75,7 @@ type PeerStatus struct {
 	Connected bool
 	Refused   Reason // what the peer was told, none when all is well
 	Joining   bool
+	Idle      bool       // heartbeats are suspended, so some seconds of silence are normal
 	RTT       int64      // milliseconds; zero when it is not measured
 	Offset    int64      // milliseconds that its clock is ahead of ours
 	Silent    int64      // milliseconds since it was last heard, -1 when never
@@ -172,7 +173,7 @@ func (o *origin) queued() (entries, bytes int) {
 
 func (m *Machine) peerStatus(p *peer) PeerStatus {
 	s := PeerStatus{
-		Name: p.name, Origin: p.origin, Connected: p.ready, Refused: p.refused, Joining: p.joining,
+		Name: p.name, Origin: p.origin, Connected: p.ready, Refused: p.refused, Joining: p.joining, Idle: suspended(m, p),
 		RTT: p.heard.rtt, Offset: p.heard.offset, Silent: -1, InFlight: p.out.inFlight(),
 	}
 	if p.heard.at != 0 {

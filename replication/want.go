@@ -50,6 +50,8 @@ const (
 type wants struct {
 	list  []pendingWant
 	dirty bool // an event may have satisfied one
+	// freshUntil is how long heartbeats go on after the last want that limited the age of the local copy.
+	freshUntil int64
 }
 
 type pendingWant struct {
@@ -65,6 +67,9 @@ type pendingWant struct {
 func (m *Machine) Want(now Instant, id uint64, w Want) {
 	if !m.enter(now) {
 		return
+	}
+	if w.Fresh && !w.Now {
+		m.wants.freshUntil = m.now.Mono + freshnessWindow
 	}
 	// The clock has millisecond resolution, so a heartbeat with the current time may predate this call.
 	pending := pendingWant{id: id, after: now.Mono + 1, Want: w}

@@ -196,6 +196,9 @@ func (s *site) install(e replication.InstallSnapshot) {
 // store is what the machine reads.
 type store struct{ *site }
 
+// idleAfterMs is the time without entries after which a full mesh counts as idle. It is short, so that runs reach it.
+const idleAfterMs = 3000
+
 // Progress tells what is durable.
 func (d store) Progress() replication.Progress {
 	p := d.core.Progress(d.wall())
@@ -204,6 +207,7 @@ func (d store) Progress() replication.Progress {
 	}
 	out := replication.Progress{Self: p.Self, Vector: p.Vector, OwnEnd: p.OwnEnd, OwnChain: p.OwnChain, Vouched: p.Vouched, Members: p.Members, Founders: d.founders(p.Members),
 		Partial: replication.SnapshotMark{ID: p.Partial.ID, Next: p.Partial.Next, Need: p.Partial.Need}}
+	out.Quiet = d.w.net.topology.plans == nil && d.wall()-p.Vector.Newest().Millis() > idleAfterMs
 	out.Members = d.knownMembers(out.Members)
 	return d.w.tamperProgress(d.site, out)
 }

@@ -68,9 +68,11 @@ const (
 	Applications = 23
 	// Regions keeps the rows of placed collections in their regions.
 	Regions = 24
+	// IdleHeartbeats suspends the heartbeats of idle fabrics.
+	IdleHeartbeats = 25
 
 	// Current is the level of this program.
-	Current = Regions
+	Current = IdleHeartbeats
 )
 
 // row describes a level in error messages.
@@ -107,6 +109,8 @@ var table = [Current + 1]row{
 
 	Applications: {name: "applications, end users and the newer options of functions", risk: "would not enforce or run them"},
 	Regions:      {name: "regions", risk: "would store regional rows everywhere"},
+
+	IdleHeartbeats: {name: "the suspension of idle heartbeats"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.

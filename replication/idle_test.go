@@ -1,0 +1,108 @@
+package replication_test
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/replication"
+)
+
+// idleWorld returns three locations whose fabric is idle. The last one has the given feature level.
+func idleWorld(t *testing.T, seed int64, level uint32) *world {
+	w := newWorld(t, seed, network{delay: 20}, "a", "b", "c")
+	for _, s := range w.sites {
+		s.config.Feature, s.config.SuspendIdle = feature.IdleHeartbeats, true
+		if s.name == "c" {
+			s.config.Feature = level
+		}
+		w.crash(s)
+	}
+	w.quiesce()
+	w.run(10_000)
+	return w
+}
+
+// expectHeartbeats checks how many heartbeats a location gets in ten seconds.
+func (w *world) expectHeartbeats(name string, want uint64) {
+	w.t.Helper()
+	before := w.site(name).machine.Status().Counters.Heartbeats
+	w.run(10_000)
+	if got := w.site(name).machine.Status().Counters.Heartbeats - before; got != want {
+		w.t.Errorf("%s got %d heartbeats in ten seconds, want %d", name, got, want)
+	}
+}
+
+func TestIdleFabricSuspendsHeartbeats(t *testing.T) {
+	t.Parallel()
+	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	a := w.site("a")
+	before := a.watermark.Millis()
+	w.expectHeartbeats("a", 4)
+	if moved := a.watermark.Millis() - before; moved != 10_000 {
+		t.Errorf("the watermark moved by %d ms in ten seconds", moved)
+	}
+	w.run(2000 - w.now%5000 + 5000)
+	if sleep := a.machine.NextWake() - w.now; sleep < 4000 {
+		t.Errorf("soon after its report the machine sleeps for only %d ms", sleep)
+	}
+}
+
+func TestOlderLocationKeepsItsHeartbeats(t *testing.T) {
+	t.Parallel()
+	w := idleWorld(t, 1, feature.IdleHeartbeats-1)
+	w.expectHeartbeats("c", 40)
+	w.expectHeartbeats("a", 22)
+}
+
+func TestBoundedStalenessKeepsHeartbeats(t *testing.T) {
+	t.Parallel()
+	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	read := replication.Want{Fresh: true, AgeMs: 1500}
+	w.ask(w.site("a"), read)
+	if w.run(60); len(w.wants) > 0 {
+		t.Fatal("the first read waits for more than a round trip")
+	}
+	w.run(30_000)
+	w.expectHeartbeats("a", 40)
+	if w.ask(w.site("a"), read); len(w.wants) > 0 {
+		t.Error("the second read waits")
+	}
+}
+
+func TestIdleFabricWakes(t *testing.T) {
+	t.Parallel()
+	for seed := range int64(24) {
+		w := idleWorld(t, seed, feature.IdleHeartbeats)
+		w.run(w.rng.Int63n(5000))
+		a := w.site("a")
+		switch seed % 4 {
+		case 1:
+			w.setCut("a", "b", true)
+		case 2:
+			w.crash(w.site("b"))
+		case 3:
+			w.net.loss = 1
+		}
+		w.commit(a, 100)
+		w.sync(a)
+		w.run(100)
+		w.net.loss = 0
+		if w.run(2500); w.settled() != "" {
+			t.Errorf("seed %d: %s", seed, w.settled())
+		}
+		w.quiesce()
+		w.run(10_000)
+		w.expectHeartbeats("b", 4)
+	}
+}
+
+func TestCutEndsTheSuspension(t *testing.T) {
+	t.Parallel()
+	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	w.run(2000 - w.now%5000 + 5000)
+	w.stop(w.site("c"))
+	if w.run(100); len(w.site("a").machine.Status().Outage.Unreachable) != 1 {
+		t.Error("a does not know that b has lost c too")
+	}
+	w.expectHeartbeats("a", 20)
+}
