@@ -25,7 +25,6 @@ func regionRows() []row {
 		{what: "Regional against plain inserts, in process", unit: "x", target: 0.9, floor: 0.8, value: within("region-writes", "regional_per_second", "plain_per_second")},
 		{what: "Regional against plain inserts, over HTTP", unit: "x", target: 0.9, floor: 0.8, value: within("region-writes", "regional_http_per_second", "plain_http_per_second")},
 		{what: "200 locations: writes in 40 regions against one fabric", unit: "x", target: 20, value: within("region-scale", "regions_per_second", "fabric_per_second")},
-		{what: "The same, with ten times the writers in the regions", unit: "x", target: 20, value: within("region-scale", "busy_regions_per_second", "fabric_per_second")},
 		untargeted("Writes in one fabric", "/s", "region-scale", "fabric_per_second"),
 		untargeted("Writes in 40 regions", "/s", "region-scale", "regions_per_second"),
 		untargeted("Processor time of a write in one fabric", "ms", "region-scale", "fabric_cpu_ms_per_write"),

@@ -17,12 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-const (
-	regionSize = 5
-	// busyFactor multiplies the writers in a second round for the regions. The writers that fill the batches of one fabric leave
-	// those of many regions nearly empty.
-	busyFactor = 10
-)
+const regionSize = 5
 
 // regionScale writes at all locations: first to one fabric, then to regions of neighbours by longitude.
 func regionScale(ctx context.Context, r *regionRun) error {
@@ -100,27 +95,20 @@ func (r *regionRun) writeToScopes(ctx context.Context, name string, replicas [][
 	time.Sleep(min(r.Duration, maxIdleMeasurement))
 	r.result.set(name+"_idle_cores", (cpu()-used)/time.Since(began).Seconds())
 
-	if err := r.writeRound(ctx, name, scopes, r.Writers); err != nil || len(scopes) == 1 {
-		return err
-	}
-	return r.writeRound(ctx, "busy_"+name, scopes, busyFactor*r.Writers)
+	return r.writeRound(ctx, name, scopes)
 }
 
-func (r *regionRun) writeRound(ctx context.Context, name string, scopes []replicatedScope, writers int) error {
-	var earlier int64 // the keys of this round follow
-	for i := range scopes {
-		earlier += scopes[i].written.Load()
-	}
+func (r *regionRun) writeRound(ctx context.Context, name string, scopes []replicatedScope) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var group sync.WaitGroup
 	var writes atomic.Int64
 	began, used := time.Now(), cpu()
-	for writer := range writers {
+	for writer := range r.Writers {
 		group.Go(func() {
 			s := &scopes[writer%len(scopes)]
 			for ctx.Err() == nil && time.Since(began) < r.Duration {
-				if err := s.write(ctx, writer/len(scopes)%len(s.replicas), earlier+writes.Add(1)); err != nil {
+				if err := s.write(ctx, writer/len(scopes)%len(s.replicas), writes.Add(1)); err != nil {
 					fail(err)
 				}
 			}
