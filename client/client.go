@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/fastjson"
+	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
 // SystemFabric is the fabric that every tenant has.
@@ -74,6 +76,9 @@ type Config struct {
 	// messages, and atomic batches, go straight to a member. Otherwise it fetches them when an outsider first refuses a call. Other
 	// calls, such as queries and imports, need InRegion to avoid outsiders.
 	Regional bool
+	// DisableMultiplexing sends each call as an HTTP request of its own. Otherwise concurrent small calls share one connection,
+	// unless HTTP is set.
+	DisableMultiplexing bool
 }
 
 const defaultRetries = 4
@@ -91,6 +96,8 @@ type Client struct {
 	transaction string
 	region      string // see InRegion
 	regions     *regionTables
+	multiplexed *multiplex.Pool // nil without multiplexing
+	decoder     *fastjson.Decoder
 }
 
 // New checks the configuration; it does not connect.
@@ -112,6 +119,8 @@ func New(cfg Config) (*Client, error) {
 	if c.http == nil {
 		c.http = &http.Client{Transport: newTransport(len(places.list))}
 	}
+	c.decoder = new(fastjson.Decoder)
+	c.multiplexed = newMultiplexPool(&cfg, c.http.Transport, c.machine.Clock)
 	if c.pause == nil {
 		clock := c.machine.Clock
 		c.pause = func(ctx context.Context, d time.Duration) error { return env.Sleep(ctx, clock, d) }
@@ -147,7 +156,12 @@ func newTransport(hosts int) http.RoundTripper {
 }
 
 // CloseIdle drops the connections that no call uses.
-func (c *Client) CloseIdle() { c.http.CloseIdleConnections() }
+func (c *Client) CloseIdle() {
+	c.http.CloseIdleConnections()
+	if c.multiplexed != nil {
+		c.multiplexed.CloseIdle()
+	}
+}
 
 // URL is the location this client talks to. With several it is the current one.
 func (c *Client) URL() string {

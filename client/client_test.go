@@ -365,13 +365,13 @@ func TestSessionOfConcurrentCalls(t *testing.T) {
 	t.Parallel()
 	var s session
 	s.set("start")
-	first, second := s.current(), s.current()
+	first, second := s.tokens, s.tokens
 	s.answered(first, "one")
 	s.answered(second, "two")
 	if s.header() != "one,two" {
 		t.Fatalf("has %q", s.header())
 	}
-	s.answered(s.current(), "both")
+	s.answered(s.tokens, "both")
 	if s.header() != "both" {
 		t.Fatalf("has %q", s.header())
 	}

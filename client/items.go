@@ -3,17 +3,19 @@ package client
 import (
 	"encoding/json"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/internal/fastjson"
 )
 
 // decodeAnswer reads the JSON text of an answer into out.
-func decodeAnswer(text []byte, out any) error {
+func decodeAnswer(decoder *fastjson.Decoder, text []byte, out any) error {
 	if items, ok := out.(*[]Item); ok {
 		if plain, ok := plainItems(string(text)); ok {
 			*items = plain
 			return nil
 		}
 	}
-	return json.Unmarshal(text, out)
+	return decoder.Unmarshal(text, out)
 }
 
 // plainItems reads the answer of a bulk call in the compact form that the server writes. Items that have only _id, _key and _rev skip

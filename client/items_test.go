@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"reflect"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/fastjson"
 )
 
 func TestItemsAreReadAsEncodingJSONReadsThem(t *testing.T) {
@@ -21,7 +23,7 @@ func TestItemsAreReadAsEncodingJSONReadsThem(t *testing.T) {
 		`[` + plain + `]]`:                false,
 	} {
 		var got, want []Item
-		err, wantErr := decodeAnswer([]byte(text), &got), json.Unmarshal([]byte(text), &want)
+		err, wantErr := decodeAnswer(new(fastjson.Decoder), []byte(text), &got), json.Unmarshal([]byte(text), &want)
 		if (err == nil) != (wantErr == nil) || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, %v; want %+v, %v", text, got, err, want, wantErr)
 		}

@@ -285,13 +285,21 @@ func (c *Client) single(what string) error {
 	return fmt.Errorf("%s changes the location that receives it, and the client has %d: give the URL of a single location", what, len(c.locations.list))
 }
 
+// answerTimeout is how long the call waits for its reply to begin, or zero for no limit.
+func (k *call) answerTimeout(c *Client) time.Duration {
+	if len(c.locations.list) == 1 || c.bound != "" || !k.reads() || k.long {
+		return 0
+	}
+	return answerTimeout + c.cfg.Deadline
+}
+
 // withAnswerTimeout limits how long a read waits for the response headers if another
 // location could answer. Closing the body cancels the returned context.
 func (c *Client) withAnswerTimeout(ctx context.Context, k *call) (context.Context, func(*http.Response, error) error) {
-	if len(c.locations.list) == 1 || c.bound != "" || !k.reads() || k.long {
+	limit := k.answerTimeout(c)
+	if limit == 0 {
 		return ctx, func(_ *http.Response, err error) error { return err }
 	}
-	limit := answerTimeout + c.cfg.Deadline
 	attemptCtx, cancel := context.WithCancel(ctx)
 	waiting, answered := context.WithCancel(ctx)
 	go watch(waiting, c.machine.Clock, limit, nil, cancel)

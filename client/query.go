@@ -1,13 +1,17 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/fastjson"
 )
 
 // Query is a query with its parameters and limits. Only Text is compulsory; zero values leave it to the server.
@@ -34,6 +38,21 @@ type Query struct {
 	FailOnWarning bool
 	// Partial leaves out regions that are unreachable or refuse, each with a warning.
 	Partial bool
+}
+
+// encode returns the JSON text of body. A query without options needs no maps for that.
+func (q *Query) encode() (text []byte, err error) {
+	options := *q
+	options.Text, options.Bind = "", nil
+	if !reflect.ValueOf(&options).Elem().IsZero() {
+		return fastjson.Append(nil, q.body())
+	}
+	text = append(make([]byte, 0, len(q.Text)+64), '{')
+	if len(q.Bind) > 0 {
+		text, err = fastjson.Append(append(text, `"bindVars":`...), q.Bind)
+		text = append(text, ',')
+	}
+	return append(fastjson.AppendString(append(text, `"query":`...), q.Text), '}'), err
 }
 
 func (q *Query) body() map[string]any {
@@ -80,10 +99,10 @@ type QueryWarning struct {
 
 // cursorReply is one answer with rows.
 type cursorReply struct {
-	Result  []json.RawMessage `json:"result"`
-	HasMore bool              `json:"hasMore"`
-	ID      string            `json:"id"`
-	Count   *int64            `json:"count"`
+	Result  []fastjson.View `json:"result"`
+	HasMore bool            `json:"hasMore"`
+	ID      string          `json:"id"`
+	Count   *int64          `json:"count"`
 	Extra   struct {
 		Stats    QueryStats      `json:"stats"`
 		Warnings []QueryWarning  `json:"warnings"`
@@ -99,7 +118,7 @@ type Rows struct {
 	path     string // of the cursor without its id
 	reply    cursorReply
 	at       int
-	current  json.RawMessage
+	current  fastjson.View
 	stats    QueryStats
 	warnings []QueryWarning
 	profile  string
@@ -108,7 +127,11 @@ type Rows struct {
 
 // Query runs a query. A query that writes has written when Query returns.
 func (c *Client) Query(ctx context.Context, q Query) (*Rows, error) {
-	return c.openRows(ctx, &call{method: http.MethodPost, path: "/cursor", body: q.body()}, "/cursor/")
+	body, err := q.encode()
+	if err != nil {
+		return nil, fmt.Errorf("POST /cursor: encode the request: %w", err)
+	}
+	return c.openRows(ctx, &call{method: http.MethodPost, path: "/cursor", body: body}, "/cursor/")
 }
 
 // RunWorker runs a saved query by its name.
@@ -169,14 +192,14 @@ func (r *Rows) Scan(out any) error {
 	if r.current == nil {
 		return errors.New("rows: Scan before Next")
 	}
-	if err := json.Unmarshal(r.current, out); err != nil {
+	if err := r.client.decoder.Unmarshal(r.current, out); err != nil {
 		return fmt.Errorf("row: %w", err)
 	}
 	return nil
 }
 
 // Raw is the row that Next went to as the server wrote it.
-func (r *Rows) Raw() json.RawMessage { return r.current }
+func (r *Rows) Raw() json.RawMessage { return bytes.Clone(r.current) }
 
 // Err is why Next said false: nil at the end.
 func (r *Rows) Err() error { return r.err }
@@ -218,18 +241,14 @@ func (c *Client) QueryAll(ctx context.Context, q Query, slice any) error {
 	if err != nil {
 		return err
 	}
-	all := []json.RawMessage{}
+	all := make([]fastjson.View, 0, len(rows.reply.Result))
 	for rows.Next(ctx) {
-		all = append(all, rows.Raw())
+		all = append(all, rows.current)
 	}
 	if rows.Err() != nil {
 		return rows.Err()
 	}
-	text, err := json.Marshal(all)
-	if err != nil {
-		return fmt.Errorf("rows: %w", err)
-	}
-	if err := json.Unmarshal(text, slice); err != nil {
+	if err := c.decoder.UnmarshalItems(all, slice); err != nil {
 		return fmt.Errorf("rows: %w", err)
 	}
 	return nil

@@ -3,6 +3,8 @@ package client
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +16,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/internal/fastjson"
+	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
 // repeat says when a call may be sent again.
@@ -43,6 +46,7 @@ type call struct {
 	anonymous bool // send no credentials
 	query     url.Values
 	header    http.Header
+	ifMatch   string
 	body      any // nil, []byte as it is, otherwise encoded as JSON
 	repeat    repeat
 	key       string        // Idempotency-Key of the caller's choice, repeatKeyed only
@@ -75,9 +79,8 @@ func (c *Client) do(ctx context.Context, k *call, out any) error {
 func (c *Client) doHeader(ctx context.Context, k *call, out any) (http.Header, error) {
 	var text []byte
 	response, err := routedCall{k, c}.send(ctx, func(response *http.Response) error {
-		defer drain(response.Body)
 		var err error
-		if text, err = io.ReadAll(io.LimitReader(response.Body, maxAnswer)); err != nil {
+		if text, err = readBody(response); err != nil {
 			return transportError(ctx, k.at, err)
 		}
 		return nil
@@ -92,7 +95,7 @@ func (c *Client) doHeader(ctx context.Context, k *call, out any) (http.Header, e
 	if out == nil || k.method == http.MethodHead {
 		return response.Header, nil
 	}
-	if err := decodeAnswer(text, out); err != nil {
+	if err := decodeAnswer(c.decoder, text, out); err != nil {
 		return nil, fmt.Errorf("%s %s: the answer is not what it should be: %w", k.method, k.path, err)
 	}
 	return response.Header, nil
@@ -164,20 +167,14 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 // once is one try.
 func (c *Client) once(ctx context.Context, k *call, body []byte) (*http.Response, error) {
 	k.at = c.target(k)
-	try, began := c.withAnswerTimeout(ctx, k)
-	request, err := c.request(try, k, body)
-	if err != nil {
-		return nil, began(nil, err)
-	}
+	try := attempt{call: k, client: c, encoded: body}
 	var sent []string
 	if !c.cfg.Sessionless && !k.absolute {
-		if sent = c.session.current(); len(sent) > 0 {
-			request.Header.Set("Selvedge-Session", strings.Join(sent, tokenSeparator))
-		}
+		sent, try.session = c.session.snapshot()
 	}
-	response, err := c.http.Do(request)
-	if err = began(response, err); err != nil {
-		return nil, transportError(ctx, k.at, err)
+	response, err := try.roundTrip(ctx)
+	if err != nil {
+		return nil, err
 	}
 	if !c.cfg.Sessionless && !k.absolute {
 		c.session.answered(sent, response.Header.Get("Selvedge-Session"))
@@ -189,8 +186,7 @@ func (c *Client) once(ctx context.Context, k *call, body []byte) (*http.Response
 		c.session.served(k.at)
 		return response, nil
 	}
-	defer drain(response.Body)
-	text, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	text, _ := readBody(response)
 	refusal := errorFrom(response.StatusCode, text)
 	k.refused = itemsOf(text)
 	k.followMove(response)
@@ -211,49 +207,59 @@ func itemsOf(refusal []byte) []Item {
 	return answer.Result
 }
 
-func (c *Client) request(ctx context.Context, k *call, body []byte) (*http.Request, error) {
-	target := k.at + k.path
-	if !k.absolute {
-		target = k.at + "/_fabric/" + url.PathEscape(c.cfg.Fabric) + "/_api" + k.path
+// fill sets the fields that a multiplexed and an ordinary request have in common.
+func (a attempt) fill(f *multiplex.Fields) {
+	c := a.client
+	f[multiplex.Method], f[multiplex.Target] = a.method, a.path
+	if len(a.query) > 0 {
+		f[multiplex.Target] += "?" + a.query.Encode()
 	}
-	if len(k.query) > 0 {
-		target += "?" + k.query.Encode()
-	}
-	request, err := http.NewRequestWithContext(ctx, k.method, target, bytes.NewReader(body))
-	if err != nil {
-		return nil, fmt.Errorf("%s %s: %w", k.method, k.path, err)
-	}
-	if k.progress != nil {
-		request.Body = &progressBody{ReadCloser: request.Body, total: request.ContentLength, report: k.progress}
-	}
-	for name, values := range k.header {
-		request.Header[name] = values
-	}
-	if len(body) > 0 && request.Header.Get("Content-Type") == "" {
-		request.Header.Set("Content-Type", "application/json")
-	}
-	if k.repeat == repeatKeyed {
-		// net/http repeats requests with this header by itself when a connection breaks, unless the name is in lower case. If its repetition
-		// was refused, the client would report a failure although the first attempt may have written.
-		request.Header["idempotency-key"] = []string{k.key}
+	f[multiplex.Session], f[multiplex.Consistency], f[multiplex.IfMatch] = a.session, c.cfg.Consistency, a.ifMatch
+	if a.repeat == repeatKeyed {
+		f[multiplex.IdempotencyKey] = a.key
 	}
 	if c.cfg.Deadline > 0 {
-		request.Header.Set("Selvedge-Deadline", (c.cfg.Deadline - k.spent).String())
+		f[multiplex.Deadline] = (c.cfg.Deadline - a.spent).String()
 	}
 	if c.cfg.Durability > 1 {
-		request.Header.Set("Selvedge-Durability", strconv.Itoa(c.cfg.Durability))
+		f[multiplex.Durability] = strconv.Itoa(c.cfg.Durability)
 	}
-	if c.cfg.Consistency != "" {
-		request.Header.Set("Selvedge-Consistency", c.cfg.Consistency)
+	if !a.absolute {
+		f[multiplex.Transaction], f[multiplex.Region] = c.transaction, c.region
 	}
-	if c.transaction != "" && !k.absolute {
-		request.Header.Set("x-gdn-trxid", c.transaction)
+}
+
+func (a attempt) request(ctx context.Context, fields *multiplex.Fields) (*http.Request, error) {
+	prefix := ""
+	if !a.absolute {
+		prefix = "/_fabric/" + url.PathEscape(a.client.cfg.Fabric) + "/_api"
 	}
-	if c.region != "" && !k.absolute {
-		request.Header.Set(region.Header, c.region)
+	request, err := http.NewRequestWithContext(ctx, a.method, a.at+prefix+fields[multiplex.Target], bytes.NewReader(a.encoded))
+	if err != nil {
+		return nil, fmt.Errorf("%s %s: %w", a.method, a.path, err)
 	}
-	if !k.anonymous {
-		c.cfg.authorise(request)
+	if a.progress != nil {
+		request.Body = &progressBody{ReadCloser: request.Body, total: request.ContentLength, report: a.progress}
+	}
+	if header := fields.Header(); header != nil {
+		request.Header = header
+	}
+	if key := request.Header["Idempotency-Key"]; key != nil {
+		// net/http repeats requests with this header by itself when a connection breaks, unless the name is in lower case. If its repetition
+		// was refused, the client would report a failure although the first attempt may have written.
+		delete(request.Header, "Idempotency-Key")
+		request.Header["idempotency-key"] = key
+	}
+	for name, values := range a.header {
+		if request.Header[name] == nil {
+			request.Header[name] = values
+		}
+	}
+	if len(a.encoded) > 0 && request.Header.Get("Content-Type") == "" {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	if !a.anonymous {
+		a.client.cfg.authorise(request)
 	}
 	return request, nil
 }
@@ -278,7 +284,7 @@ func encodeBody(body any) ([]byte, error) {
 	case json.RawMessage:
 		return b, nil
 	}
-	text, err := json.Marshal(body)
+	text, err := fastjson.Append(nil, body)
 	if err != nil {
 		return nil, fmt.Errorf("encode the request: %w", err)
 	}
@@ -366,7 +372,10 @@ func (c *Client) backoff(try int) time.Duration {
 
 // newKey is an Idempotency-Key that nobody else will ever have.
 func (c *Client) newKey() string {
-	return fmt.Sprintf("%016x%016x", c.machine.Rand.Uint64(), c.machine.Rand.Uint64())
+	var key [16]byte
+	binary.BigEndian.PutUint64(key[:], c.machine.Rand.Uint64())
+	binary.BigEndian.PutUint64(key[8:], c.machine.Rand.Uint64())
+	return hex.EncodeToString(key[:])
 }
 
 func retryAfter(h http.Header) time.Duration {

@@ -15,18 +15,26 @@ import (
 type session struct {
 	mu     sync.Mutex
 	tokens []string // guarded by mu; never changed in place
+	text   string   // the joined tokens, or empty if they have changed; guarded by mu
 	at     string   // location of the newest answer; guarded by mu
 }
 
 const tokenSeparator = ","
 
-func (s *session) current() []string {
+// snapshot returns the tokens, and the header that carries them.
+func (s *session) snapshot() (tokens []string, header string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.tokens
+	if s.text == "" {
+		s.text = strings.Join(s.tokens, tokenSeparator)
+	}
+	return s.tokens, s.text
 }
 
-func (s *session) header() string { return strings.Join(s.current(), tokenSeparator) }
+func (s *session) header() string {
+	_, text := s.snapshot()
+	return text
+}
 
 func (s *session) set(text string) {
 	var tokens []string
@@ -37,7 +45,7 @@ func (s *session) set(text string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tokens = tokens
+	s.tokens, s.text = tokens, ""
 }
 
 // answered replaces what the request carried by what its answer says.
@@ -47,13 +55,16 @@ func (s *session) answered(sent []string, token string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.tokens) == 1 && s.tokens[0] == token {
+		return
+	}
 	kept := make([]string, 0, len(s.tokens)+1)
 	for _, have := range s.tokens {
 		if have != token && !slices.Contains(sent, have) {
 			kept = append(kept, have)
 		}
 	}
-	s.tokens = append(kept, token)
+	s.tokens, s.text = append(kept, token), ""
 }
 
 // served notes which location answered a call.
@@ -77,6 +88,6 @@ func (s *session) forget(at string) bool {
 	if len(s.tokens) == 0 || s.at == at {
 		return false
 	}
-	s.tokens = nil
+	s.tokens, s.text = nil, ""
 	return true
 }

@@ -61,6 +61,7 @@ type HTTPConfig struct {
 	FallbackURL string
 	Hosts       []string
 	SiteDomain  string
+	Multiplex   bool
 	TLS         TLSFiles
 }
 

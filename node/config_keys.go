@@ -65,6 +65,8 @@ func httpKeys() []ConfigKey {
 			func(c *Config) any { return &c.HTTP.Hosts }},
 		{"http.site-domain", "text", "", "A domain below which the static files of each fabric have an origin of their own, `FABRIC--TENANT.DOMAIN`. Use it for nothing else.",
 			func(c *Config) any { return &c.HTTP.SiteDomain }},
+		{"http.multiplex", "bool", "true", "Lets clients send concurrent small requests over one connection. Turn it off if a proxy must see each request.",
+			func(c *Config) any { return &c.HTTP.Multiplex }},
 		{"http.tls.cert", "text", "", "PEM file with the certificate chain for clients. It is read again when it changes, as are all files of certificates.",
 			func(c *Config) any { return &c.HTTP.TLS.Cert }},
 		{"http.tls.key", "text", "", "PEM file with the private key of `http.tls.cert`.",

@@ -93,7 +93,7 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 	cfg, own := &h.cfg, h.cfg.Machine
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
 		ClockOffset: cfg.Limits.ClockOffset, Final: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
-		Front: web_.Config{Log: h.log, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}}
+		Front: web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}}
 	if c.Identity, err = h.shared.meshIdentity(cfg, certificates); err != nil {
 		return c, err
 	}

@@ -130,6 +130,7 @@ func (n *Node) openWeb() error {
 	pages["mqtt"], n.web.mqtt = devices, devices
 	n.web.server, err = web_.New(web_.Config{Service: service, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
+		Multiplex:     n.cfg.HTTP.Multiplex,
 		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin()})
 	if err != nil {
 		return err

@@ -11,13 +11,15 @@ import (
 
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
 // Front holds the connections of clients on one machine of a location that has several. It outlives the Server, which
 // runs only while the machine owns the location.
 type Front struct {
-	port *listen.Port
-	http *http.Server
+	port  *listen.Port
+	http  *http.Server
+	parts *multiplex.Server // nil without multiplexing
 }
 
 // NewFront makes a front with the log and the settings for connections of cfg. mqtt returns when its connection has ended.
@@ -26,13 +28,18 @@ func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
 		mqtt(conn)
 		return true
 	})
-	return &Front{port, newHTTPServer(handler, port.MarkUsed, cfg.Log)}
+	f := &Front{port: port, http: newHTTPServer(handler, port.MarkUsed, cfg.Log)}
+	if cfg.Multiplex {
+		f.parts = multiplex.NewServer(handler, env.RealClock(), cfg.Log)
+		f.http.Handler = withMultiplexing(handler, f.parts)
+	}
+	return f
 }
 
 // NewInnerFront makes a front for the requests of the other machines' proxies, which detect stalled clients themselves.
 func NewInnerFront(connections int, handler http.Handler, log *slog.Logger) *Front {
 	port := listen.New(listen.Config{Connections: connections, NoStallTimeout: true})
-	return &Front{port, newHTTPServer(handler, port.MarkUsed, log)}
+	return &Front{port: port, http: newHTTPServer(handler, port.MarkUsed, log)}
 }
 
 // Serve answers on a listener until Shutdown; it returns nil then.
@@ -46,6 +53,10 @@ func (f *Front) Serve(l net.Listener) error {
 // Shutdown stops accepting, and waits for requests until the context ends.
 func (f *Front) Shutdown(ctx context.Context) {
 	f.port.CloseUnused()
+	if f.parts != nil {
+		f.parts.Drain()
+		defer f.parts.Shutdown(ctx)
+	}
 	if f.http.Shutdown(ctx) != nil {
 		_ = f.http.Close() // it reports what Shutdown did
 	}

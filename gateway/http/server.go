@@ -22,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
+	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
 // Config is what the node gives.
@@ -42,6 +43,8 @@ type Config struct {
 	AskCertificates bool
 	// PlainRefused leaves TLS only.
 	PlainRefused bool
+	// Multiplex lets clients send many requests at once over one connection.
+	Multiplex bool
 	// Hosts are names served besides localhost, IP literals and api- before
 	// these.
 	Hosts []string
@@ -68,6 +71,7 @@ type Server struct {
 	hosts    map[string]bool
 	port     *listen.Port
 	http     *http.Server
+	parts    *multiplex.Server
 	routes   *routes
 	metrics  *metrics
 	scraper  scraper
@@ -141,6 +145,9 @@ func New(cfg Config) (*Server, error) {
 	s.under.open, s.under.end = context.WithCancel(context.Background())
 	s.relays.open, s.relays.end = s.under.open, s.under.end
 	s.http = newHTTPServer(http.HandlerFunc(s.serve), func(c net.Conn) { s.port.MarkUsed(c) }, s.log)
+	if s.parts = multiplex.NewServer(s.http.Handler, s.clock, s.log); cfg.Multiplex {
+		s.http.Handler = withMultiplexing(s.http.Handler, s.parts)
+	}
 	s.http.BaseContext = func(net.Listener) context.Context { return s.under.open }
 	s.regions = regionRelay{s, &cfg.Service.Scopes}
 	cfg.Service.Scopes.Serve(s.regions.serve)
@@ -185,12 +192,14 @@ func (s *Server) Open() { s.starting.Store(false) }
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.cut()
 	s.port.CloseUnused()
+	s.parts.Drain()
 	ctx, cancel := context.WithTimeout(ctx, closeWithin)
 	defer cancel()
 	if err := s.http.Shutdown(ctx); err != nil {
 		s.log.Warn("requests were cut off", "error", err)
 		_ = s.http.Close() // it reports what Shutdown did
 	}
+	s.parts.Shutdown(ctx)
 	s.relays.wait(ctx)
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
 	defer cancel()
