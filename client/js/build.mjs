@@ -1,19 +1,24 @@
 // Makes dist/ from src/: one file for each entry of the package, and the types.
 
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import { build } from 'esbuild'
+import { build, transform } from 'esbuild'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc')
 const { version } = JSON.parse(readFileSync(`${here}package.json`, 'utf8'))
 
 rmSync(`${here}dist`, { recursive: true, force: true })
-await build({
+mkdirSync(`${here}dist`)
+// Minifying and formatting again drops the comments, which browsers need not load. Editors find them in the types.
+const { outputFiles } = await build({
   absWorkingDir: here, entryPoints: ['src/index.ts', 'src/react.ts'], outdir: 'dist', bundle: true, format: 'esm', target: 'es2022', external: ['react'],
-  banner: { js: `// @selvedge-db/client ${version}, Apache-2.0` }, logLevel: 'warning',
+  minifyWhitespace: true, write: false, logLevel: 'warning',
 })
+for (const { path, text } of outputFiles) {
+  writeFileSync(path, (await transform(text, { banner: `// @selvedge-db/client ${version}, Apache-2.0` })).code)
+}
 execFileSync(process.execPath, [tsc, '--declaration', '--emitDeclarationOnly', '--outDir', 'dist'], { cwd: here, stdio: 'inherit' })
 copyFileSync(`${here}../../LICENSE`, `${here}LICENSE`)

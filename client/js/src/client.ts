@@ -6,6 +6,7 @@ import type { Follower } from './follower.js'
 import type { CallOptions, Signatures, TypedFunctions } from './functions.js'
 import { KeyValues } from './keyvalue.js'
 import { backoff, byAnswer, Locations, pause, usable } from './locations.js'
+import { Multiplexer } from './multiplex.js'
 import type { Operation } from './operation.js'
 import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions, type QueryOptions, type QueryText, type Statement, statementOf } from './query.js'
 import type { Region, RegionList } from './regions.js'
@@ -27,6 +28,8 @@ export interface ConnectOptions extends Credentials, Levels {
   sessionLost?: (locations: string[]) => void
   /** Whether live queries and change feeds use WebSockets. They do in browsers, which open few other connections to a host. */
   webSocket?: boolean
+  /** Whether concurrent small calls share a request. They do unless the program has replaced `fetch`. */
+  multiplex?: boolean
   /**
    * Fetch the database's regions before the first call, so that calls for documents, key-values and messages, and batches, go straight to a member.
    * Otherwise the client fetches them when an outsider first refuses a call. Other calls, such as queries, need `inRegion` to avoid outsiders.
@@ -51,7 +54,8 @@ export function connect(urls: string | string[], options: ConnectOptions = {}): 
   const { fabric = '_system', retries = 4, allowStale = false, session = '', sessionLost, consistency, durability, deadline } = options
   const inBrowser = 'WebSocket' in globalThis && !(globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node
   const levels = Object.fromEntries(Object.entries({ consistency, durability, deadline }).filter(([, level]) => level !== undefined))
-  const settings = { tenant: options.tenant, regional: options.regional, fabric, retries, allowStale, sessionLost, webSocket: options.webSocket ?? inBrowser, ...levels }
+  const settings = { tenant: options.tenant, regional: options.regional, fabric, retries, allowStale, sessionLost, webSocket: options.webSocket ?? inBrowser,
+    multiplexer: new Multiplexer(options.multiplex), ...levels }
   const seen = new Session()
   seen.text = session
   return new Selvedge(new Core(settings, new Locations(urls), seen, new Authorization(options)))

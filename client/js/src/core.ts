@@ -1,6 +1,8 @@
 import type { Authorization } from './credentials.js'
 import { FunctionError, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
+import type { Reply } from './frames.js'
 import { backoff, Locations, pause, usable } from './locations.js'
+import type { Multiplexer, Outgoing } from './multiplex.js'
 import { type RegionList, RegionTable, RegionTables, tableLifetimeMs } from './regions.js'
 import type { Session } from './session.js'
 
@@ -30,6 +32,7 @@ export interface Settings extends Levels {
   transaction?: string | undefined
   region?: string | undefined
   regional?: boolean | undefined
+  multiplexer?: Multiplexer
 }
 
 /**
@@ -77,7 +80,7 @@ function newKey(): string {
   return Array.from(numbers, (n) => Math.floor(n).toString(16).padStart(8, '0')).join('')
 }
 
-async function refusalOf(call: Call, response: Response): Promise<SelvedgeError> {
+async function refusalOf(call: Call, response: Reply): Promise<SelvedgeError> {
   const error = refusal(response.status, await response.text(), response.headers.get('Retry-After'))
   if (call.anonymous && error.unsent && error.number === 0) { // a public function may have written, and then answered 503 itself
     error.unsent = false
@@ -147,7 +150,7 @@ export class Core {
     for (let detours = 0; ; detours++) {
       const asked = call.path
       try {
-        const text = await member.send(call, (response) => response.text())
+        const text = await member.retry(call, () => member.onceForText(call))
         return (text ? JSON.parse(text) : undefined) as T
       } catch (error) {
         if (!outsideRegion(error) || call.held || this.settings.bound) throw error
@@ -213,7 +216,11 @@ export class Core {
     return items
   }
 
-  async send<T>(call: Call, consume: (response: Response) => Promise<T>): Promise<T> {
+  send<T>(call: Call, consume: (response: Response) => Promise<T>): Promise<T> {
+    return this.retry(call, () => this.once(call, consume))
+  }
+
+  private async retry<T>(call: Call, once: () => Promise<T>): Promise<T> {
     if (call.repeat === 'keyed' && this.settings.transaction) call.repeat = 'unsent' // idempotency keys do not apply within a transaction
     if (call.repeat === 'keyed') {
       call.ownKey = call.key !== undefined
@@ -225,7 +232,7 @@ export class Core {
     let renewed = false
     for (let attempt = 0; ; attempt++) {
       try {
-        return await this.once(call, consume)
+        return await once()
       } catch (error) {
         if (!(error instanceof SelvedgeError) || error instanceof FunctionError) throw error
         if (error.status === 401 && !call.anonymous && !renewed && this.authorization.expired(call.as)) {
@@ -272,7 +279,21 @@ export class Core {
   }
 
   /** once makes a single try. */
-  async once<T>(call: Call, consume: (response: Response) => Promise<T>): Promise<T> {
+  once<T>(call: Call, consume: (response: Response) => Promise<T>): Promise<T> {
+    return this.attempt(call, (url, request) => fetch(url, request), consume)
+  }
+
+  /** onceForText is a try that may be multiplexed. A query or write with a signal is not, because only closing its request stops it at the location. */
+  private onceForText(call: Call): Promise<string> {
+    const separate = call.absolute || call.anonymous || (call.signal && call.method !== 'GET')
+    return this.attempt<Reply, string>(call, (url, request, begun) => {
+      const endpoint = separate ? undefined : this.settings.multiplexer?.endpoint(this.url(call.at!, { path: '' }), call.method, call.path)
+      return endpoint ? endpoint.fetch(url, request, begun) : fetch(url, request)
+    }, (reply) => reply.text())
+  }
+
+  private async attempt<R extends Reply, T>(call: Call, transport: (url: string, request: Outgoing, begun: () => void) => Promise<R>,
+    consume: (response: R) => Promise<T>): Promise<T> {
     const at = call.at = this.place(call)
     call.as = call.anonymous ? undefined : await this.authorization.header()
     const headers = this.headers(call)
@@ -280,7 +301,8 @@ export class Core {
     if (sent.length > 0 && !call.absolute) headers['Selvedge-Session'] = this.session.text
     const patience = new FailoverTimer(call.signal, reads(call) && !call.long && !this.alone ? answerTime + (this.settings.deadline ?? 0) : 0)
     try {
-      const response = await fetch(this.url(at, call), { method: call.method, headers, signal: patience.signal ?? null, body: call.body === undefined ? null : JSON.stringify(call.body) })
+      const request = { method: call.method, headers, signal: patience.signal ?? null, body: call.body === undefined ? null : JSON.stringify(call.body) }
+      const response = await transport(this.url(at, call), request, () => { patience.rest() })
       patience.rest()
       this.answered(call, sent, response)
       if (response.ok) return await consume(response)
@@ -296,7 +318,7 @@ export class Core {
     }
   }
 
-  private answered(call: Call, sent: string[], response: Response): void {
+  private answered(call: Call, sent: string[], response: Reply): void {
     this.session.answered(sent, response.headers.get('Selvedge-Session'))
     const lost = response.headers.get('Selvedge-Session-Lost')
     if (lost) this.settings.sessionLost?.(lost.split(', '))

@@ -1,6 +1,7 @@
 // What the client can do, in Node.js against two locations that are 125 ms apart.
 
 import assert from 'node:assert/strict'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import http from 'node:http'
 import { after, test } from 'node:test'
 import { freePorts, launch, until } from '../../../apptest/console/harness.mjs'
@@ -38,6 +39,26 @@ test('documents', async () => {
   assert.equal((await things.removeMany(['desk', 'lamp'])).length, 2)
   assert.equal(await things.count(), 0)
   assert.deepEqual([await things.drop(), await things.drop()], [true, false])
+})
+
+test('concurrent calls share a request', async (t) => {
+  const shared = db.collection('multiplexed')
+  await shared.create()
+  const text = 'ä'.repeat(50_000)
+  await shared.insert({ _key: 'long', text })
+  let requests = 0
+  const count = () => requests++
+  subscribe('undici:request:create', count)
+  t.after(() => unsubscribe('undici:request:create', count))
+  await until(async () => {
+    requests = 0
+    await Promise.all(Array.from({ length: 20 }, () => shared.get('none')))
+    return requests === 1
+  }, 'the client multiplexes')
+  const [long, made] = await Promise.all([shared.get('long'), shared.insert({ _key: 'a:b', name: 'ö' }, { returnNew: true }),
+    assert.rejects(shared.update('long', {}, { ifRev: 'other' }), refused(1200, 412))])
+  assert.deepEqual([long.text, made.new.name, requests], [text, 'ö', 2])
+  await shared.drop()
 })
 
 test('a client reads its own writes at the other location, and so does who has its session', async () => {
