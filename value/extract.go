@@ -52,9 +52,11 @@ func (x *Extractor) Extract(text []byte, dst []Value) []Value {
 	}
 	dst = dst[:x.paths]
 	clear(dst)
-	if s := shared(text); s != "" {
-		x.root.take(s, 0, dst, false)
+	s, root := shared(text), x.root
+	if len(s) > 2*tailBytes && s[0] == '{' {
+		root.below = takeTail(s, root.below, dst)
 	}
+	root.take(s, 0, dst, false)
 	return dst
 }
 
@@ -99,7 +101,12 @@ func (f *field) members(text string, at int, dst []Value, more bool) int {
 		}
 		order := -1
 		for len(wanted) > 0 {
-			if order = compareRaw(raw, escaped, wanted[0].name); order <= 0 {
+			name := wanted[0].name
+			if !escaped && raw != "" && name != "" && raw[0] < name[0] { // the first byte decides for most members
+				order = -1
+				break
+			}
+			if order = compareRaw(raw, escaped, name); order <= 0 {
 				break
 			}
 			wanted = wanted[1:]
