@@ -61,7 +61,9 @@ func (e *Engine) Start(ctx context.Context, r Request) (*Execution, error) {
 	if err := x.first(ctx); err != nil {
 		return nil, err
 	}
-	e.list.rest(x)
+	if r.Options.Stream { // any other query has left the list
+		e.list.rest(x)
+	}
 	return x, nil
 }
 

@@ -18,6 +18,7 @@ type Execution struct {
 	r     Request
 	about about
 	run   atomic.Pointer[exec.Run]
+	runMu sync.Mutex    // see withRun
 	state rows.Snapshot // that was opened for the query, nil otherwise
 
 	mu     sync.Mutex // held while the query works
@@ -32,6 +33,8 @@ type Execution struct {
 	phases []Phase
 	since  time.Duration // when the last phase began
 	waited time.Duration // in Commit
+
+	figures exec.Stats // of a run that was recycled
 }
 
 // about is what lists show of a query.
@@ -245,6 +248,7 @@ func (x *Execution) read(ctx context.Context, in rows.Snapshot) error {
 		return err
 	}
 	x.end(nil)
+	x.recycle(run)
 	return nil
 }
 
@@ -398,9 +402,7 @@ func (x *Execution) end(err error) {
 // kill ends the query from another goroutine.
 func (x *Execution) kill() {
 	x.about.killed.Store(true)
-	if run := x.run.Load(); run != nil {
-		run.Kill()
-	}
+	x.withRun((*exec.Run).Kill)
 	if cancel := x.about.wait.Load(); cancel != nil {
 		(*cancel)()
 	}
@@ -482,11 +484,10 @@ func (x *Execution) Stats() Stats {
 	if !x.done {
 		out.ExecutionTime = (x.e.clock.Monotonic() - x.about.begun).Seconds()
 	}
-	run := x.run.Load()
-	if run == nil {
-		return out
+	s := x.figures
+	if run := x.run.Load(); run != nil {
+		s = run.Stats()
 	}
-	s := run.Stats()
 	out.WritesExecuted, out.WritesIgnored = s.WritesExecuted, s.WritesIgnored
 	out.ScannedFull, out.ScannedIndex, out.Filtered = s.ScannedFull, s.ScannedIndex, s.Filtered
 	out.CursorsCreated, out.CursorsRearmed, out.PeakMemoryUsage = s.CursorsCreated, s.CursorsRearmed, s.PeakMemory

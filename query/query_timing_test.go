@@ -35,6 +35,7 @@ func BenchmarkQuery(b *testing.B) {
 		{"KeyProjection", "FOR d IN c FILTER d._key == @k RETURN {n: d.n, k: d._key}", key, false},
 		{"KeyCold", "FOR d IN c FILTER d._key == @k RETURN d", key, true},
 		{"Calls", "FOR d IN c FILTER d._key == @k RETURN UPPER(d._key)", key, false},
+		{"Page", "FOR d IN c FILTER d._key >= @k SORT d._key LIMIT 30 RETURN d", key, false},
 		{"Ten", "FOR d IN c LIMIT 10 RETURN d.n", value.Null(), false},
 	} {
 		b.Run(c.name, func(b *testing.B) {

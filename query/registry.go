@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query/exec"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -214,9 +215,7 @@ func (x *Execution) info(took time.Duration, note *Tracking) QueryInfo {
 	} else if note.BindVars {
 		out.Bind = shortened(x.r.Bind, note.SlowText)
 	}
-	if run := x.run.Load(); run != nil {
-		out.PeakMemory, out.Warnings = run.Memory(), len(run.Warnings())
-	}
+	x.withRun(func(run *exec.Run) { out.PeakMemory, out.Warnings = run.Memory(), len(run.Warnings()) })
 	if x.about.killed.Load() {
 		out.State = "killed"
 	}

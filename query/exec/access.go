@@ -122,12 +122,15 @@ const behind = 0xFF
 const keyRoom = 48
 
 func (a *rangeAccess) open(x *index, row []value.Value) (finder, error) {
-	prefixes := [][]byte{make([]byte, 0, keyRoom)}
 	before := x.t.grown
 	defer func() {
 		x.t.shrink(x.t.grown - before)
 		x.t.grown = before
 	}()
+	if a.lower == nil && a.upper == nil && !slices.Contains(a.each, true) {
+		return a.equality(x, row), nil
+	}
+	prefixes := [][]byte{make([]byte, 0, keyRoom)}
 	for i, eval := range a.equal {
 		v := eval(&x.t.env, row)
 		if !a.each[i] {
@@ -164,6 +167,18 @@ func (a *rangeAccess) open(x *index, row []value.Value) (finder, error) {
 	}
 	out.turn(x.s.reverse)
 	return out, nil
+}
+
+// equality opens the one range of entries that begin with the values of a row. Its bounds are allocated, because a
+// transaction may keep them.
+func (a *rangeAccess) equality(x *index, row []value.Value) finder {
+	key := make([]byte, 0, keyRoom)
+	for _, eval := range a.equal {
+		key = value.AppendKey(key, eval(&x.t.env, row))
+	}
+	x.firstBounds[0] = rows.Bounds{Lower: slices.Clip(key), Upper: append(key, behind), Reverse: x.s.reverse}
+	x.ranges = ranges{x: x, index: a.index, bounds: x.firstBounds[:]}
+	return &x.ranges
 }
 
 // rangeBytes is about what a range takes besides its ends.

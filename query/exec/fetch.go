@@ -82,6 +82,8 @@ type fetcher struct {
 	t     *task
 	room  []value.Value
 	whole []byte // a whole document that the filter looks at
+
+	documents *documentBuffer // nil: documents go into the arena
 }
 
 // row fills in a row from a document; false when the filter turns it away. bytes is the text that was copied.
@@ -89,7 +91,7 @@ func (f *fetcher) row(doc *rows.Row, row []value.Value) (pass bool, bytes int) {
 	f.take(&f.first, doc, row)
 	if f.outFirst {
 		f.whole = doc.AppendDocument(f.whole[:0])
-		row[f.out] = value.Lazy(f.whole)
+		row[f.out] = value.LazyObject(f.whole)
 	}
 	if f.filter != nil && !f.filter(&f.t.env, row) {
 		return false, 0
@@ -113,12 +115,15 @@ const systemBytes = 96
 
 // document makes a whole document.
 func (f *fetcher) document(doc *rows.Row) value.Value {
+	if f.documents != nil {
+		return f.documents.add(doc)
+	}
 	room := len(doc.Text) + 2*len(doc.Key) + len(doc.Collection.Name) + systemBytes
 	text := doc.AppendDocument(f.t.arena.room(room))
 	if len(text) <= room {
 		f.t.arena.took(text)
 	}
-	return value.Lazy(text)
+	return value.LazyObject(text)
 }
 
 func (f *fetcher) take(list *taken, doc *rows.Row, row []value.Value) {

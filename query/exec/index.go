@@ -99,7 +99,11 @@ func (s *indexStep) open(t *task, f *frame) (source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &index{s: s, t: t, frame: f, in: drawing{below: below}, left: -1, fetcher: fetcher{fetch: s.fetch, t: t}}, nil
+	x := takeOrNew(&t.freeIndex)
+	x.s, x.t, x.frame, x.in.below, x.left = s, t, f, below, -1
+	x.fetcher.fetch, x.fetcher.t, x.fetcher.documents = s.fetch, t, t.documents
+	x.out.slots = x.firstSlots[:]
+	return x, nil
 }
 
 type index struct {
@@ -112,7 +116,8 @@ type index struct {
 	row     []value.Value
 	at      int // the access that is read
 	finder  finder
-	keys    keys // the finder of keys that are known, made once
+	keys    keys   // the finder of keys that are known, made once
+	ranges  ranges // likewise, of an equality
 	seen    map[string]struct{}
 	held    int64
 	begun   bool
@@ -122,6 +127,9 @@ type index struct {
 	// distance is set by geo accesses before each document, to be put into its slot.
 	distance value.Value
 	slot     int
+
+	firstSlots  [leastRows]value.Value
+	firstBounds [1]rows.Bounds
 }
 
 func (x *index) next() (*block, error) {
@@ -132,6 +140,11 @@ func (x *index) next() (*block, error) {
 		}
 	}
 	x.out.begin(x.s.width)
+	if buffer := x.fetcher.documents; buffer != nil {
+		buffer.reset()
+		// A page fits into one block, so that its result is allocated once.
+		x.out.room = max(x.out.room, int(min(x.left, firstRows*growRows)))
+	}
 	for !x.out.full() && x.left != 0 {
 		if x.finder == nil {
 			ok, err := x.advance()

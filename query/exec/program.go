@@ -14,6 +14,8 @@ type Program struct {
 	plan  *plan.Plan
 	shape closure.Shape
 	main  *pipeline
+
+	returnsDocuments bool
 }
 
 // Plan gives the plan that was compiled.
@@ -56,7 +58,7 @@ type compiler struct {
 
 // Compile makes a program of a plan.
 func Compile(p *plan.Plan) (*Program, error) {
-	out := &Program{plan: p}
+	out := &Program{plan: p, returnsDocuments: returnsDocuments(p)}
 	c := &compiler{shape: &out.shape, inline: p.Inline}
 	var err error
 	if out.main, err = c.pipeline(p, nil, nil); err != nil {

@@ -22,11 +22,16 @@ type Run struct {
 	// asker is the context of the first call, which often is the only one, and room is for a frame.
 	asker context.Context
 	room  [4]value.Value
+
+	single    single
+	index     index
+	documents documentBuffer
 }
 
 // Start begins a run. Close ends it.
 func (p *Program) Start(c Config) *Run {
-	r := &Run{shared: shared{Config: c, program: p}}
+	r := runs.Get().(*Run)
+	r.Config, r.program = c, p
 	if c.Profile {
 		r.profile = make([]NodeFigures, p.plan.Nodes)
 		name(r.profile, p.plan)
@@ -38,6 +43,10 @@ func (p *Program) Start(c Config) *Run {
 func (r *Run) open() error {
 	r.t = &r.own
 	r.t.begin(&r.shared)
+	r.t.freeSingle, r.t.freeIndex = &r.single, &r.index
+	if r.program.returnsDocuments {
+		r.t.documents = &r.documents
+	}
 	for _, w := range r.program.plan.Warnings {
 		r.t.warn(w.Number, w.Text)
 	}
@@ -128,12 +137,15 @@ const firstText = 64
 func (r *Run) Next(ctx context.Context, to *Text, most, room int) (more bool, err error) {
 	r.wait(ctx)
 	emit := r.program.main.emit
-	if to.JSON == nil {
+	if to.JSON == nil && !r.program.returnsDocuments {
 		to.JSON = make([]byte, 0, firstText)
 	}
 	for n := 0; n < most && (room <= 0 || len(to.JSON) < room); n++ {
 		if ok, err := r.draw(); err != nil || !ok {
 			return false, err
+		}
+		if r.program.returnsDocuments && (n == 0 || r.at == 0) {
+			r.reserve(to, most-n, room)
 		}
 		if len(to.Ends) > 0 {
 			to.JSON = append(to.JSON, ',')
@@ -155,7 +167,11 @@ func (r *Run) Values(ctx context.Context, most int) (rows []value.Value, more bo
 		if ok, err := r.draw(); err != nil || !ok {
 			return rows, false, err
 		}
-		rows = append(rows, r.program.main.result(&r.t.env, r.block.row(r.at)))
+		row := r.program.main.result(&r.t.env, r.block.row(r.at))
+		if r.program.returnsDocuments {
+			row = row.Clone() // the next block overwrites its text
+		}
+		rows = append(rows, row)
 		r.at++
 		if r.t.failed != nil {
 			return rows, false, r.stop(r.t.failed)

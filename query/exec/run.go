@@ -134,6 +134,11 @@ type task struct {
 	grown  int64         // bytes that functions asked for since it was last set to zero
 	since  time.Duration // when the work began that GiveWay has not been told of; 0 when it is not measured yet
 	given  time.Duration // how much of the task's time GiveWay knows of
+
+	// These point into the Run until a source takes them, so that a lookup allocates no sources.
+	freeSingle *single
+	freeIndex  *index
+	documents  *documentBuffer // nil unless the documents of the plan's index go straight into the result
 }
 
 // newTask makes the part of a run that one goroutine does.
@@ -290,12 +295,8 @@ func (t *task) wanted() error {
 		t.fail(ErrClosed)
 		return t.failed
 	}
-	if ctx := t.ctx.Load(); ctx != nil {
-		select {
-		case <-(*ctx).Done():
-			t.fail(gone(*ctx))
-		default:
-		}
+	if ctx := t.ctx.Load(); ctx != nil && (*ctx).Err() != nil { // Done may allocate a channel and start a timer
+		t.fail(gone(*ctx))
 	}
 	return t.failed
 }

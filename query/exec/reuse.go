@@ -1,0 +1,82 @@
+package exec
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/plan"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// runs holds cleared runs: allocating one would be a large part of the cost of a lookup.
+var runs = sync.Pool{New: func() any { return new(Run) }}
+
+// maxPooledText bounds the buffer that a run keeps for its next use.
+const maxPooledText = 256 << 10
+
+// Recycle hands a closed run to a later Start. No goroutine may use it afterwards.
+func (r *Run) Recycle() {
+	r.documents.reset()
+	text := r.documents.text
+	*r = Run{}
+	if cap(text) <= maxPooledText {
+		r.documents.text = text
+	}
+	runs.Put(r)
+}
+
+// takeOrNew takes the value that free points to, or allocates one if it is taken.
+func takeOrNew[T any](free **T) *T {
+	out := *free
+	if out == nil {
+		return new(T)
+	}
+	*free = nil
+	return out
+}
+
+// documentBuffer holds the documents of one block. Unlike an arena it is overwritten by the next block, so it serves only
+// plans in which no expression or node can keep a document.
+type documentBuffer struct{ text []byte }
+
+func (b *documentBuffer) add(doc *rows.Row) value.Value {
+	at := len(b.text)
+	b.text = doc.AppendDocument(b.text)
+	return value.LazyObject(b.text[at:])
+}
+
+// reset wipes the text, so that no copy of a document waits in the pool.
+func (b *documentBuffer) reset() {
+	clear(b.text)
+	b.text = b.text[:0]
+}
+
+// returnsDocuments reports whether a plan only reads an index and returns the documents as they are, up to a limit.
+func returnsDocuments(p *plan.Plan) bool {
+	result, ok := p.Root.(*plan.Return)
+	if !ok || len(p.Inline) > 0 {
+		return false
+	}
+	below := result.Below
+	if limit, ok := below.(*plan.LimitNode); ok && !limit.FullCount {
+		below = limit.Below
+	}
+	index, ok := below.(*plan.Index)
+	if !ok {
+		return false
+	}
+	_, once := index.Below.(*plan.Singleton)
+	returned, ok := result.Expr.(*ast.Ref)
+	return once && ok && returned.Var == index.Fetch.Out
+}
+
+// reserve grows the text once for the next documents of the block, where appending would copy it many times.
+func (r *Run) reserve(to *Text, most, room int) {
+	n, bytes := 0, 0
+	for ; n < most && r.at+n < r.block.n && (room <= 0 || len(to.JSON)+bytes < room); n++ {
+		bytes += r.program.main.result(&r.t.env, r.block.row(r.at+n)).TextLen() + len(",")
+	}
+	to.JSON, to.Ends = slices.Grow(to.JSON, bytes), slices.Grow(to.Ends, n)
+}

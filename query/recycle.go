@@ -1,0 +1,26 @@
+package query
+
+import "github.com/selvedge-db/selvedge/query/exec"
+
+// recycle keeps the figures of a finished run and hands the run to a later query. It is called before Start returns, so
+// only lists and Kill can reach the run at the same time, and they go through withRun.
+func (x *Execution) recycle(run *exec.Run) {
+	if x.r.Options.Profile != 0 || x.r.Part != nil || len(run.Warnings()) > 0 {
+		return
+	}
+	x.figures = run.Stats()
+	x.waited += run.Given()
+	x.runMu.Lock()
+	x.run.Store(nil)
+	x.runMu.Unlock()
+	run.Recycle()
+}
+
+// withRun lets another goroutine use the run, if there is one. The run cannot pass to another query during the call.
+func (x *Execution) withRun(use func(*exec.Run)) {
+	x.runMu.Lock()
+	defer x.runMu.Unlock()
+	if run := x.run.Load(); run != nil {
+		use(run)
+	}
+}
