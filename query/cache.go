@@ -87,7 +87,7 @@ func (c *cache) find(key cacheKey, bind value.Value, now time.Duration) (p *prep
 	e := at.Value.(*entry)
 	for i := range e.variants {
 		v := &e.variants[i]
-		if len(v.plan.shape) > 0 && v.shape != shapeOf(v.plan.shape, bind) || !fits(v.plan.params, bind) {
+		if len(v.plan.shape) > 0 && v.shape != shapeOf(v.plan.shape, bind) || !fits(v.plan.params, bind) || !v.plan.program.Plan().Suits(bind) {
 			continue
 		}
 		c.mu.hits++
@@ -125,7 +125,7 @@ func shapeOf(names []string, bind value.Value) string {
 	return string(out)
 }
 
-// put keeps a plan, in place of an older one of the same text and shape.
+// put keeps a plan, in place of an older one of the same text, shape and assumptions.
 func (c *cache) put(key cacheKey, bind value.Value, p *prepared, now time.Duration) {
 	if c.most <= 0 || !p.keep {
 		return
@@ -140,7 +140,7 @@ func (c *cache) put(key cacheKey, bind value.Value, p *prepared, now time.Durati
 		c.mu.entries[key] = at
 	}
 	e := at.Value.(*entry)
-	e.variants = slices.DeleteFunc(e.variants, func(old variant) bool { return old.shape == v.shape })
+	e.variants = slices.DeleteFunc(e.variants, func(old variant) bool { return old.shape == v.shape && old.plan.program.Plan().Suits(bind) })
 	if len(e.variants) >= mostVariants {
 		e.variants = slices.Delete(e.variants, 0, 1)
 	}

@@ -24,7 +24,7 @@ func TestMemoryIsLimited(t *testing.T) {
 		"FOR d IN c SORT d.text, d.n RETURN d",
 		"FOR d IN c RETURN d",
 		"FOR d IN c FOR e IN c COLLECT n = [d.n, e.n] RETURN n",
-		"FOR d IN c FOR e IN c COLLECT a = d.a INTO g RETURN LENGTH(g)",
+		"FOR d IN c FOR e IN c COLLECT a = d.a INTO g RETURN LAST(g)",
 		"FOR i IN 1..1000000 RETURN DISTINCT i",
 		"LET x = (FOR d IN c FOR e IN c RETURN d.text) RETURN x",
 		"RETURN LENGTH(1..1000000)",

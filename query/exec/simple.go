@@ -11,9 +11,9 @@ import (
 // singleStep gives the row that a plan begins with.
 type singleStep struct{ width int }
 
-func (s *singleStep) open(_ *task, f *frame) (source, error) {
-	out := &single{frame: f}
-	out.width = s.width
+func (s *singleStep) open(t *task, f *frame) (source, error) {
+	out := takeOrNew(&t.freeSingle)
+	out.frame, out.width = f, s.width
 	if out.slots = out.room[:]; s.width > len(out.room) {
 		out.slots = make([]value.Value, s.width)
 	}
@@ -186,11 +186,12 @@ func (f *filter) close() { f.below.close() }
 
 // listStep gives a row for each element of an array. Ranges are counted through, not built.
 type listStep struct {
-	below    step
-	width    int
-	in       closure.Eval
-	from, to closure.Eval // of a range, nil otherwise
-	out      int
+	below      step
+	width      int
+	in         closure.Eval
+	from, to   closure.Eval // of a range, nil otherwise
+	key, probe closure.Eval // of a join, nil otherwise
+	out        int
 }
 
 func (s *scope) list(n *plan.EnumerateList, below step) (step, error) {
@@ -198,7 +199,6 @@ func (s *scope) list(n *plan.EnumerateList, below step) (step, error) {
 		return remote, nil
 	}
 	out := &listStep{below: below, width: s.width, out: s.slot(n.Out)}
-	var err error
 	if r, ok := n.In.(*ast.Range); ok {
 		ends, err := s.exprs(r.From, r.To)
 		if err != nil {
@@ -207,13 +207,21 @@ func (s *scope) list(n *plan.EnumerateList, below step) (step, error) {
 		out.from, out.to = ends[0], ends[1]
 		return out, nil
 	}
-	out.in, err = s.expr.Eval(n.In)
-	return out, err
+	evals, err := s.exprs(n.In, n.Key, n.Probe)
+	if err != nil {
+		return nil, err
+	}
+	out.in, out.key, out.probe = evals[0], evals[1], evals[2]
+	return out, nil
 }
 
 func (s *listStep) open(t *task, f *frame) (source, error) {
 	below, err := s.below.open(t, f)
-	return &list{s: s, t: t, in: drawing{below: below}}, err
+	out := &list{s: s, t: t, in: drawing{below: below}}
+	if s.key != nil {
+		out.table = &listTable{t: t, key: s.key, probe: s.probe, row: make([]value.Value, s.width), slot: s.out}
+	}
+	return out, err
 }
 
 type list struct {
@@ -224,6 +232,7 @@ type list struct {
 	row   []value.Value
 	items []value.Value
 	steps operator.Steps // of a range
+	table *listTable     // of a join
 	held  int64
 }
 
@@ -283,7 +292,9 @@ func (l *list) advance() (bool, error) {
 			Text: "array expected: FOR goes over a collection or an array, not over a value of type " + v.Kind().String(),
 		})
 	}
-	l.items = v.Items()
+	if l.items = v.Items(); l.table != nil {
+		l.items = l.table.find(l.items, row)
+	}
 	return true, l.t.failed
 }
 

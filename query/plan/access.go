@@ -98,7 +98,10 @@ func (b *builder) forced(p *Plan) error {
 		return nil
 	}
 	eachPlan(p, b.inline, func(p *Plan) {
-		for _, n := range p.nodes {
+		for _, n := range slices.Backward(p.nodes) {
+			if _, empty := n.(*NoResults); empty && len(b.whole.Assumptions) > 0 {
+				return // for these parameters the loops below do not run
+			}
 			scan, ok := n.(*EnumerateCollection)
 			if !ok || scan.Hint == nil || !scan.Hint.Force || err != nil {
 				continue
@@ -423,6 +426,9 @@ func (b *builder) alternativesOf(f *finder, r reader, facts []fact) (best []Acce
 	return best, total
 }
 
+// noAttribute is a name that no document has, because it is not UTF-8.
+const noAttribute = "\xff"
+
 // indexOrder gives the fields by whose values the documents of an access come sorted, and how many of the leading ones
 // are the same for all of them.
 func (n *Index) indexOrder() (fields []value.Path, fixed int, ok bool) {
@@ -442,6 +448,10 @@ func (n *Index) indexOrder() (fields []value.Path, fixed int, ok bool) {
 	}
 	for i, field := range a.Index.Fields {
 		fields = append(fields, field.Path)
+		if field.Expand >= 0 {
+			// Documents that share an element differ in their arrays, so no sort key may match this field.
+			fields[i] = value.Path{noAttribute}
+		}
 		if i >= len(a.Persistent.Equal) {
 			if field.Expand >= 0 {
 				return fields[:i], fixed, true

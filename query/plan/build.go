@@ -26,7 +26,7 @@ type Config struct {
 	Untold bool
 	// FullCount makes the last LIMIT of the query itself count what it leaves out.
 	FullCount bool
-	// Bind has the values of parameters: only those of options, graphs and attribute names are read.
+	// Bind has the values of parameters: those of options, graphs and attribute names are read, and those of Assumptions.
 	Bind map[string]value.Value
 	// Stop is asked now and then, if there is one: its error ends the planning, and is what Build gives.
 	Stop func() error

@@ -186,6 +186,9 @@ func (b *builder) step(n Node, in, cost float64) (rows, total float64) {
 		return in * b.kept(found, n.Fetch.Filter), cost + in*(costSeek*float64(len(n.Accesses))+found*each)
 	case *EnumerateList:
 		found := b.length(n.In)
+		if n.Key != nil {
+			return in, cost + (found+in)*costHash
+		}
 		return in * found, cost + in*found*costList
 	case *Calculation:
 		return in, cost + in*costCompute

@@ -299,7 +299,7 @@ func planned(data *memory.Data, q *check.Checked, change func(*plan.Config)) ([]
 	if err != nil {
 		return nil, nil, err
 	}
-	config := plan.Config{Reader: s, Statistics: s, Parallel: true, ParallelFrom: 1}
+	config := plan.Config{Reader: s, Statistics: s, Parallel: true, ParallelFrom: 1, Bind: parameters(q.Query.Text)}
 	if change != nil {
 		change(&config)
 	}
@@ -464,7 +464,7 @@ func changed(t *testing.T, seed uint64, text string, change func(*plan.Config)) 
 	if change == nil {
 		list, err = naive.Run(t.Context(), q, parameters(text), tx, fn.Context{})
 	} else {
-		config := plan.Config{Reader: tx, Statistics: tx}
+		config := plan.Config{Reader: tx, Statistics: tx, Bind: parameters(text)}
 		change(&config)
 		var p *plan.Plan
 		if p, err = plan.Build(q.Query, config); err != nil {
@@ -522,6 +522,11 @@ func TestMutants(t *testing.T) {
 		"range-inclusive":      "FOR x IN d FILTER x.s > 1 RETURN x._key",
 		"inline-limited":       "FOR z IN [1, 2] FOR x IN (FOR y IN c SORT y._key LIMIT 3 RETURN y) RETURN [z, x._key]",
 		"path-position":        "FOR v, e, p IN 1..2 ANY 'd/k001' e FILTER p.edges[0].kind == 'x' RETURN p.edges[*]._key",
+
+		"parameter-never-decides": "FOR x IN c FILTER x.b == 1 || @p1 != 7 RETURN x._key",
+		"count-gathered":          "FOR x IN u COLLECT b = x.b INTO g = 1 COLLECT n = LENGTH(g) INTO h RETURN h",
+		"min-of-null":             "FOR x IN d COLLECT AGGREGATE m = MIN(x.s) RETURN m",
+		"push-into-shared":        "LET s = (FOR y IN c RETURN y.b) FOR x IN s FILTER x == 1 RETURN LENGTH(s)",
 	}
 	for _, mutant := range plan.Mutants() {
 		text, ok := queries[mutant]

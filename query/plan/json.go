@@ -181,7 +181,11 @@ func (w *jsonWriter) members(n Node) value.Value {
 			"reverse", value.Bool(n.Reverse), "ascending", value.Bool(!n.Reverse), "indexCoversProjections", value.Bool(n.Covering),
 			"limit", w.expr(n.Limit)))
 	case *EnumerateList:
-		return fields("inVariable", w.input(n.In), "outVariable", w.variable(n.Out))
+		out := fields("inVariable", w.input(n.In), "outVariable", w.variable(n.Out))
+		if n.Key != nil {
+			return out.With("key", w.expr(n.Key)).With("probe", w.expr(n.Probe))
+		}
+		return out
 	case *Calculation:
 		return fields("expression", w.expr(n.Expr), "outVariable", w.variable(n.Out))
 	case *Filter:

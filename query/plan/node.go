@@ -3,8 +3,8 @@
 // Guarantees: a plan gives the same rows as the query read word by word does, whichever rules are on. A plan is
 // immutable and may be carried out by many at once. The same query over the same schema and statistics has the same
 // plan. Plans do not depend on the values of parameters, save those that name collections, attributes and graphs and
-// those of options. What does not give the same each time, or does something besides giving a value (RAND, SLEEP,
-// ASSERT), is neither moved nor left out.
+// those of options, and save their Assumptions. What does not give the same each time, or does something besides giving
+// a value (RAND, SLEEP, ASSERT), is neither moved nor left out.
 //
 // Not guaranteed: the order of rows without SORT, that the plan is the best one, and that the same warnings come as
 // often.
@@ -172,6 +172,8 @@ type EnumerateList struct {
 	Base
 	In  ast.Expr
 	Out *ast.Variable
+	// With Key, which reads only Out, only the elements come whose key equals Probe, which reads the row below.
+	Key, Probe ast.Expr
 }
 
 // Calculation sets a variable.
@@ -453,6 +455,7 @@ type Plan struct {
 	Collections []*rows.Collection
 	Writes      bool
 	Warnings    []Warning
+	Assumptions []Assumption // see Suits
 	// Inline has the plans of subqueries that stand within expressions because they depend on variables of an array
 	// expansion. They are computed where the expression is, beginning with a row that has its variables.
 	Inline map[*ast.Subquery]*Plan

@@ -72,7 +72,7 @@ func edit(n Node, f func(ast.Expr) ast.Expr) {
 		d.access(n.Accesses)
 		d.one(&n.Fetch.Filter, &n.Limit)
 	case *EnumerateList:
-		d.one(&n.In)
+		d.one(&n.In, &n.Key, &n.Probe)
 	case *Calculation:
 		d.one(&n.Expr)
 	case *Filter:

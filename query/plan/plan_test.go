@@ -123,7 +123,7 @@ func build(t *testing.T, text string, change func(*Config)) *Plan {
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	config := Config{Reader: c, Statistics: c}
+	config := Config{Reader: c, Statistics: c, Bind: bind}
 	if change != nil {
 		change(&config)
 	}

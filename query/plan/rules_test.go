@@ -26,10 +26,9 @@ var rulePlans = []struct{ rule, query, with, without string }{
 			FOR y IN d  /* index persistent ab: a == 1 && b > 2; reads s; no document */
 			  RETURN y.s`, `
 			LET subquery1 = (
-			    FOR y IN d  /* index persistent ab: a == 1; reads b, s; no document */
+			    FOR y IN d  /* index persistent ab: a == 1 && b > 2; reads b, s; no document */
 			      RETURN {"b": y.b, "s": y.s}
 			FOR x IN subquery1
-			  FILTER x.b > 2
 			  RETURN x.s`},
 	{"-inline-subqueries", "FOR z IN c FOR x IN (FOR y IN d SORT y.s LIMIT 3 RETURN y) RETURN x", `
 			LET subquery1 = (
@@ -596,16 +595,16 @@ var rulePlans = []struct{ rule, query, with, without string }{
 			    FOR y IN c  /* full scan */
 			      SORT y.b  /* only the first 3 */
 			      LIMIT 3
+			      FILTER y.a == 1
 			      RETURN y
 			FOR x IN subquery1
-			  FILTER x.a == 1
 			  RETURN x`},
 }
 
 func TestRules(t *testing.T) {
 	t.Parallel()
 	tested := map[string]bool{"parallel-scan": true} // below
-	for _, c := range rulePlans {
+	for _, c := range slices.Concat(rulePlans, shortcutPlans) {
 		rule, idle := strings.CutPrefix(c.rule, "-")
 		tested[rule] = true
 		compare(t, c.query, "with "+rule, outline(t, c.query), c.with)

@@ -28,6 +28,9 @@ func Text(p *Plan) string {
 	if len(p.Rules) > 0 {
 		fmt.Fprintf(&out, "\nrules: %s\n", strings.Join(p.Rules, ", "))
 	}
+	for _, a := range p.Assumptions {
+		fmt.Fprintf(&out, "assumes: %s is %t\n", text(a.Cond), a.Holds)
+	}
 	for _, warning := range p.Warnings {
 		fmt.Fprintf(&out, "warning %d: %s\n", warning.Number, warning.Text)
 	}
@@ -108,7 +111,7 @@ func describe(n Node) string {
 	case *Index:
 		return describeIndex(n)
 	case *EnumerateList:
-		return "FOR " + n.Out.Name + " IN " + text(n.In)
+		return describeList(n)
 	case *Calculation:
 		return "LET " + n.Out.Name + " = " + text(n.Expr)
 	case *Filter:
@@ -144,6 +147,14 @@ func describe(n Node) string {
 		return "NOTHING"
 	}
 	return describeLarger(n)
+}
+
+func describeList(n *EnumerateList) string {
+	out := "FOR " + n.Out.Name + " IN " + text(n.In)
+	if n.Key != nil {
+		out += "  /* by hash: " + text(n.Key) + " == " + text(n.Probe) + " */"
+	}
+	return out
 }
 
 func describeLarger(n Node) string {

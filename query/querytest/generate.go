@@ -113,6 +113,8 @@ func Generate(seed uint64, d *Dataset, cover *Coverage) Generated {
 		g.out.Text = "RETURN " + g.expr(anything, 3)
 	case n < 30:
 		g.out.Text = g.fromIndex()
+	case n >= 90:
+		g.out.Text = pick(g.source, optionalFilters, extremes, groupSizes, subqueryJoin, subqueryFilter)(g)
 	default:
 		g.out.Text = g.block(g.between(1, 2))
 	}

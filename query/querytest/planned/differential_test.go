@@ -61,6 +61,10 @@ func TestRandomQueries(t *testing.T) {
 	if cover.WithRows*10 < cover.Queries*6 {
 		t.Errorf("%d of %d queries give rows, which is less than 60 of 100", cover.WithRows, cover.Queries)
 	}
+	shortcuts := []string{"fold-parameters", "min-max-index", "count-groups", "hash-join-lists", "push-filters-into-subqueries"}
+	if rare := cover.Rare("rule", *queries/250, shortcuts...); len(rare) > 0 && *without == "" {
+		t.Errorf("too rare are %v", rare)
+	}
 	if *queries >= enough && *without == "" {
 		for _, rare := range tooRare(cover, *queries/500) {
 			t.Errorf("too rare is %s", rare)

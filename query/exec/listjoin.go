@@ -1,0 +1,82 @@
+package exec
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/exec/closure"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// listTable finds the elements of an array by key. It hashes an array when it meets it for the second time in a row, and
+// survives resets, so that a subquery that runs for each outer row hashes once.
+type listTable struct {
+	t          *task
+	key, probe closure.Eval
+	row        []value.Value // that key reads
+	slot       int           // of the element in row
+
+	items   []value.Value    // the last array; holding it keeps its address from being used for another one
+	first   map[string]int32 // by key, the position of its first element, counted from 1
+	after   []int32          // by element, the position of the next one with its key, or 0
+	matches []value.Value
+	encoded []byte
+	held    int64
+}
+
+// find returns the elements whose key equals the probe of a row, in their order. They are valid until the next call.
+func (h *listTable) find(items, row []value.Value) []value.Value {
+	if len(items) == 0 || h.t.step() != nil {
+		return nil
+	}
+	h.matches = h.matches[:0]
+	probe := h.eval(h.probe, row)
+	if len(items) != len(h.items) || &items[0] != &h.items[0] {
+		h.t.shrink(h.held)
+		h.items, h.first, h.after, h.held = items, nil, nil, 0
+		for i := 0; i < len(items) && h.t.step() == nil; i++ {
+			if value.Equal(h.keyOf(items[i]), probe) {
+				h.matches = append(h.matches, items[i])
+			}
+		}
+		return h.matches
+	}
+	if h.first == nil {
+		h.build()
+	}
+	h.encoded = value.AppendKey(h.encoded[:0], probe)
+	for at := h.first[string(h.encoded)]; at > 0; at = h.after[at-1] {
+		h.matches = append(h.matches, items[at-1])
+	}
+	return h.matches
+}
+
+// build hashes the array. The task keeps the error that ends it early.
+func (h *listTable) build() {
+	h.first, h.after = map[string]int32{}, make([]int32, len(h.items))
+	for i, item := range slices.Backward(h.items) {
+		h.encoded = value.AppendKey(h.encoded[:0], h.keyOf(item))
+		bytes := int64(4)
+		if h.after[i] = h.first[string(h.encoded)]; h.after[i] == 0 {
+			bytes += int64(len(h.encoded) + seenBytes)
+		}
+		h.first[string(h.encoded)] = int32(i + 1)
+		h.held += bytes
+		if h.t.grow(bytes) != nil || h.t.step() != nil {
+			return
+		}
+	}
+}
+
+func (h *listTable) keyOf(item value.Value) value.Value {
+	h.row[h.slot] = item
+	return h.eval(h.key, h.row)
+}
+
+// eval computes a value that is not kept, and so returns the memory of its functions at once.
+func (h *listTable) eval(eval closure.Eval, row []value.Value) value.Value {
+	before := h.t.grown
+	v := eval(&h.t.env, row)
+	h.t.shrink(h.t.grown - before)
+	h.t.grown = before
+	return v
+}

@@ -1,0 +1,157 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+)
+
+// filtersAbove returns the filters right above place i, up to the first one that must see all its rows.
+func filtersAbove(b *builder, p *Plan, i int) []*Filter {
+	var out []*Filter
+	for _, n := range p.nodes[i+1:] {
+		f, ok := n.(*Filter)
+		if !ok || !b.steady(f.Cond) || mayFail(f) {
+			break
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// usesOthers reports whether a set has a variable besides v.
+func usesOthers(used varSet, v *ast.Variable) bool {
+	return len(used) > 1 || len(used) == 1 && !used[v]
+}
+
+// hashJoinLists makes a loop that searches the same array again and again find its elements by hash.
+func hashJoinLists(b *builder, p *Plan) bool {
+	changed := false
+	for i := 1; i < len(p.nodes); i++ {
+		list, ok := p.nodes[i].(*EnumerateList)
+		if !ok || list.Key != nil || !repeatsArray(b, p, i, list.In) {
+			continue
+		}
+		for at, f := range filtersAbove(b, p, i) {
+			key, probe := equality(f.Cond, list.Out, func(used varSet) bool { return usesOthers(used, list.Out) })
+			// An earlier filter may be there to prevent the warnings of this one.
+			if key != nil && (at == 0 || silent(f.Cond)) {
+				list.Key, list.Probe, changed = key, probe, true
+				p.drop(f)
+				break
+			}
+		}
+	}
+	return changed
+}
+
+// repeatsArray reports whether the loop at place i can run several times over the same array.
+func repeatsArray(b *builder, p *Plan, i int, in ast.Expr) bool {
+	var v *ast.Variable
+	switch in := in.(type) {
+	case *ast.Ref:
+		v = in.Var
+	case *ast.Param:
+	default:
+		return false
+	}
+	for _, n := range slices.Backward(p.nodes[:i]) {
+		if slices.Contains(sets(n), v) {
+			return false
+		}
+		if isLoop(n) {
+			return true
+		}
+	}
+	return p != b.whole
+}
+
+// pushFilters moves filters on the rows of a subquery into it, where they can run before its sorts and groups.
+func pushFilters(b *builder, p *Plan) bool {
+	changed := false
+	for i := 1; i < len(p.nodes) && !b.over(); i++ {
+		list, ok := p.nodes[i].(*EnumerateList)
+		if !ok {
+			continue
+		}
+		filters := filtersAbove(b, p, i)
+		if len(filters) == 0 {
+			continue
+		}
+		sub, pushed := exclusiveSubquery(b, list.In), false
+		for _, f := range filters {
+			if sub != nil && pushFilter(sub, list.Out, f.Cond) {
+				p.drop(f)
+				changed, pushed = true, true
+			}
+		}
+		if pushed && !b.off["move-filters-up"] {
+			moveFiltersUp(b, sub)
+			pushFilters(b, sub)
+		}
+	}
+	return changed
+}
+
+// exclusiveSubquery returns the plan of the subquery that e names, if it has no effects and no other reader.
+func exclusiveSubquery(b *builder, e ast.Expr) (found *Plan) {
+	r, ok := e.(*ast.Ref)
+	if !ok || b.needed(b.whole)[r.Var] != 1 && b.Mutant != "push-into-shared" {
+		return nil
+	}
+	eachPlan(b.whole, b.inline, func(p *Plan) {
+		if i := p.subqueryOf(r.Var, len(p.nodes)); i >= 0 && b.steadyNode(p.nodes[i]) {
+			found = p.nodes[i].(*SubqueryNode).Plan
+		}
+	})
+	return found
+}
+
+// pushFilter adds a condition on a row of the result to the end of a plan, and reports whether that was possible.
+func pushFilter(sub *Plan, row *ast.Variable, cond ast.Expr) bool {
+	at := len(sub.nodes) - 1
+	result, ok := sub.nodes[at].(*Return)
+	if !ok || usesOthers(uses(cond), row) {
+		return false
+	}
+	returned := result.Expr
+	if d, ok := sub.nodes[at-1].(*Distinct); ok && isRef(returned, d.Out) && onlyCompares(cond) {
+		at, returned = at-1, d.Expr
+	}
+	cond = rewrite(substitute(cond, map[*ast.Variable]ast.Expr{row: returned}), selectMember)
+	size := 0
+	ast.Walk(cond, func(ast.Expr) bool { size++; return size <= longestDefinition })
+	if size > longestDefinition || !silent(cond) {
+		return false
+	}
+	sub.insert(at, &Filter{Cond: cond})
+	return true
+}
+
+// onlyCompares reports whether a condition cannot tell apart values that DISTINCT takes for equal, such as [] and [null].
+func onlyCompares(cond ast.Expr) bool {
+	x, ok := cond.(*ast.Binary)
+	return ok && cheap(x.L) && cheap(x.R) && (x.Op.Turned() != 0 || x.Op == ast.OpIn && len(uses(x.R)) == 0)
+}
+
+// selectMember reads {a: x, b: y}.a as x. Unlike memberOf it accepts any y, because RETURN still computes the object.
+func selectMember(e ast.Expr) ast.Expr {
+	attribute, ok := e.(*ast.Attribute)
+	if !ok {
+		return e
+	}
+	object, ok := attribute.Of.(*ast.Object)
+	if !ok {
+		return e
+	}
+	found := e
+	for _, m := range object.Members {
+		if m.Computed != nil || m.Name == attribute.Name && found != e {
+			return e
+		}
+		if m.Name == attribute.Name {
+			found = m.Value
+		}
+	}
+	return found
+}

@@ -1,0 +1,168 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/operator"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Assumption is a condition on parameters alone, with the outcome that a plan was made for. It holds no bound value, so
+// callers can share the plan.
+type Assumption struct {
+	Cond  ast.Expr
+	Holds bool
+}
+
+// Suits reports whether the plan is right for an object of parameters.
+func (p *Plan) Suits(bind value.Value) bool {
+	for _, a := range p.Assumptions {
+		if v, ok := evaluate(a.Cond, bind.Get); !ok || truth(v) != a.Holds {
+			return false
+		}
+	}
+	return true
+}
+
+// evaluate computes an expression of parameters and constants. It knows only operations that are cheap and never warn,
+// because it runs for each use of a cached plan. Whether it succeeds does not depend on the values.
+func evaluate(e ast.Expr, parameter func(name string) (value.Value, bool)) (value.Value, bool) {
+	switch e := e.(type) {
+	case *ast.Literal:
+		return e.Value, true
+	case *ast.Array:
+		return value.Array(), len(e.Items) == 0
+	case *ast.Param:
+		return parameter(e.Name)
+	case *ast.Attribute:
+		of, ok := evaluate(e.Of, parameter)
+		return operator.Attribute(of, e.Name), ok
+	case *ast.Unary:
+		x, ok := evaluate(e.X, parameter)
+		return value.Bool(!truth(x)), ok && e.Op == ast.OpNot
+	case *ast.Binary:
+		if e.Op.Turned() != 0 {
+			l, left := evaluate(e.L, parameter)
+			r, right := evaluate(e.R, parameter)
+			return value.Bool(compares(l, e.Op, r)), left && right
+		}
+	case *ast.Call:
+		if silentCall(e) {
+			if x, ok := evaluate(e.Args[0], parameter); ok {
+				return literalOf(fold(&ast.Call{Name: e.Name, Args: []ast.Expr{literal(x)}}))
+			}
+		}
+	}
+	return value.Null(), false
+}
+
+// silentCall reports whether a call takes any value without a warning.
+func silentCall(e *ast.Call) bool {
+	switch e.Name {
+	case "IS_NULL", "IS_BOOL", "IS_NUMBER", "IS_STRING", "IS_ARRAY", "IS_OBJECT", "LENGTH", "COUNT":
+		return len(e.Args) == 1
+	}
+	return false
+}
+
+// silent reports whether an expression can neither warn nor fail, so that it may be computed for more or fewer rows.
+func silent(e ast.Expr) bool {
+	ok := true
+	ast.Walk(e, func(x ast.Expr) bool {
+		switch x := x.(type) {
+		case *ast.Literal, *ast.Param, *ast.Ref, *ast.Attribute, *ast.Index, *ast.Array, *ast.Ternary:
+		case *ast.Object:
+			ok = ok && !slices.ContainsFunc(x.Members, func(m ast.ObjectMember) bool { return m.Computed != nil })
+		case *ast.Unary:
+			ok = ok && x.Op == ast.OpNot
+		case *ast.Binary:
+			ok = ok && (x.Op.Turned() != 0 || x.Op == ast.OpAnd || x.Op == ast.OpOr || x.Op == ast.OpIn)
+		case *ast.Call:
+			ok = ok && silentCall(x)
+		default:
+			ok = false
+		}
+		return ok
+	})
+	return ok
+}
+
+// foldParameters decides the alternatives of filters that depend on parameters alone.
+func foldParameters(b *builder, p *Plan) bool {
+	if len(b.Bind) == 0 {
+		return false
+	}
+	s := specializer{b: b, known: b.definitions(p)}
+	changed := false
+	for _, n := range p.nodes {
+		f, ok := n.(*Filter)
+		if !ok {
+			continue
+		}
+		before, parts := len(b.whole.Assumptions), conjuncts(f.Cond)
+		for i, part := range parts {
+			if len(uses(part)) > 0 { // the others run once, before the loop, and need no plan of their own
+				parts[i] = s.condition(part)
+			}
+		}
+		if len(b.whole.Assumptions) > before {
+			f.Cond, changed = join(ast.OpAnd, parts), true
+		}
+	}
+	return changed
+}
+
+// specializer simplifies conditions for the bound parameters, and records what it assumes of them.
+type specializer struct {
+	b     *builder
+	known map[*ast.Variable]ast.Expr
+}
+
+func (s specializer) parameter(name string) (value.Value, bool) {
+	v, ok := s.b.Bind[name]
+	return v, ok
+}
+
+// condition returns an expression with the same truth as e. Its value may differ.
+func (s specializer) condition(e ast.Expr) ast.Expr {
+	switch e := e.(type) {
+	case *ast.Literal:
+		return e
+	case *ast.Binary:
+		if e.Op == ast.OpAnd || e.Op == ast.OpOr {
+			return s.logical(e)
+		}
+	case *ast.Ternary:
+		if v, ok := literalOf(s.condition(e.Cond)); ok {
+			return s.condition(fold(&ast.Ternary{Pos: e.Pos, Cond: literal(v), Then: e.Then, Else: e.Else}))
+		}
+		return e
+	}
+	cond := substitute(e, s.known)
+	v, ok := evaluate(cond, s.parameter)
+	if !ok {
+		return e
+	}
+	s.b.whole.Assumptions = append(s.b.whole.Assumptions, Assumption{Cond: cond, Holds: truth(v)})
+	return &ast.Literal{Pos: e.At(), Value: value.Bool(truth(v))}
+}
+
+func (s specializer) logical(e *ast.Binary) ast.Expr {
+	decisive := e.Op == ast.OpOr
+	left := s.condition(e.L)
+	if v, ok := literalOf(left); ok {
+		if truth(v) == decisive {
+			return left
+		}
+		return s.condition(e.R)
+	}
+	right := s.condition(e.R)
+	switch v, ok := literalOf(right); {
+	case ok && (truth(v) != decisive || s.b.Mutant == "parameter-never-decides"):
+		return left
+	case ok && silent(left):
+		return right
+	}
+	return &ast.Binary{Pos: e.Pos, Op: e.Op, L: left, R: right}
+}
