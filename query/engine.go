@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query/exec"
 )
 
 // Config is what an Engine is made of.
@@ -22,6 +23,7 @@ type Engine struct {
 	plans  cache
 	list   registry
 	host   host
+	runs   exec.Pool
 }
 
 // host is what executions are given of the machine, made once.

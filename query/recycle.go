@@ -13,7 +13,7 @@ func (x *Execution) recycle(run *exec.Run) {
 	x.runMu.Lock()
 	x.run.Store(nil)
 	x.runMu.Unlock()
-	run.Recycle()
+	x.e.runs.Recycle(run)
 }
 
 // withRun lets another goroutine use the run, if there is one. The run cannot pass to another query during the call.

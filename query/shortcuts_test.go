@@ -29,6 +29,8 @@ func TestCachedPlansFollowParameters(t *testing.T) {
 	if e, err := b.engine.Explain(t.Context(), r, false); err != nil || !strings.Contains(e.Text, "assumes: @x == null is false") {
 		t.Errorf("the explanation is %+v, %v", e, err)
 	}
+	r.Text = "FOR d IN c FILTER @x == null || d.a == @x COLLECT AGGREGATE m = MAX(d.a) RETURN m"
+	b.want(r, "[0]")
 	r.Text = "FOR d IN c OPTIONS {indexHint: 'byA', forceIndexHint: true} FILTER @x ? d.n > 1 : false FILTER d.a == 1 RETURN d"
 	b.want(r, "[]")
 }

@@ -30,7 +30,7 @@ type Run struct {
 
 // Start begins a run. Close ends it.
 func (p *Program) Start(c Config) *Run {
-	r := runs.Get().(*Run)
+	r := c.Pool.take()
 	r.Config, r.program = c, p
 	if c.Profile {
 		r.profile = make([]NodeFigures, p.plan.Nodes)

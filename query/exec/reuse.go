@@ -10,21 +10,31 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// runs holds cleared runs: allocating one would be a large part of the cost of a lookup.
-var runs = sync.Pool{New: func() any { return new(Run) }}
+// Pool holds cleared runs: allocating one would be a large part of the cost of a lookup.
+type Pool struct{ runs sync.Pool }
+
+// take returns a cleared run. A nil pool allocates it.
+func (p *Pool) take() *Run {
+	if p != nil {
+		if r, ok := p.runs.Get().(*Run); ok {
+			return r
+		}
+	}
+	return new(Run)
+}
 
 // maxPooledText bounds the buffer that a run keeps for its next use.
 const maxPooledText = 256 << 10
 
 // Recycle hands a closed run to a later Start. No goroutine may use it afterwards.
-func (r *Run) Recycle() {
+func (p *Pool) Recycle(r *Run) {
 	r.documents.reset()
 	text := r.documents.text
 	*r = Run{}
 	if cap(text) <= maxPooledText {
 		r.documents.text = text
 	}
-	runs.Put(r)
+	p.runs.Put(r)
 }
 
 // takeOrNew takes the value that free points to, or allocates one if it is taken.

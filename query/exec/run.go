@@ -97,6 +97,7 @@ type Config struct {
 	FailOnWarning bool
 	Workers       int // goroutines for parallel parts; fewer than 2: none
 	Profile       bool
+	Pool          *Pool // that the run is taken from, if any
 
 	User                          string
 	UserAttributes, KeyAttributes value.Value

@@ -8,7 +8,7 @@ import (
 )
 
 // countGroups counts the rows of groups whose INTO is read only for its length.
-func countGroups(b *builder, p *Plan) bool {
+func (w rewriter) countGroups(p *Plan) bool {
 	changed := false
 	for i, n := range slices.Backward(p.nodes) {
 		c, ok := n.(*Collect)
@@ -16,13 +16,13 @@ func countGroups(b *builder, p *Plan) bool {
 			continue
 		}
 		above, group := p.nodes[i+1:], c.Into
-		if !b.onlyCounted(above, group) || b.gathered(above, group) && b.Mutant != "count-gathered" {
+		if !w.flow.onlyCounted(above, group) || w.flow.gathered(above, group) && w.mutant != "count-gathered" {
 			continue
 		}
-		count := b.variable(group.Name + "Length")
+		count := w.flow.variable(group.Name + "Length")
 		c.Aggregates = append(c.Aggregates, ast.Aggregate{Var: count, Func: "LENGTH"})
 		c.Into, c.IntoExpr, c.Gather = nil, nil, nil
-		b.rewriteAll(above, func(e ast.Expr) ast.Expr {
+		w.flow.rewriteAll(above, func(e ast.Expr) ast.Expr {
 			if isLength(e, group) {
 				return ref(count)
 			}
@@ -34,33 +34,30 @@ func countGroups(b *builder, p *Plan) bool {
 }
 
 // minMaxIndex reads MIN and MAX from the ends of indexes.
-func minMaxIndex(b *builder, p *Plan) bool {
-	if b.off["use-indexes"] || b.off["use-index-for-sort"] {
-		return false
-	}
+func (w rewriter) minMaxIndex(p *Plan) bool {
 	changed := false
 	for i, n := range p.nodes {
 		if s, ok := n.(*SubqueryNode); ok {
-			changed = extremeOfSubquery(b, s, p.nodes[i+1:]) || changed
+			changed = w.extremeOfSubquery(s, p.nodes[i+1:]) || changed
 		}
 	}
-	return extremesOfCollect(b, p) || changed
+	return w.extremesOfCollect(p) || changed
 }
 
 // filteredScan finds a scan that runs once, with the filters right above it: the nodes from first up to end.
-func filteredScan(b *builder, p *Plan) (first, end int, ok bool) {
+func (w rewriter) filteredScan(p *Plan) (first, end int, ok bool) {
 	first = slices.IndexFunc(p.nodes, isLoop)
-	if first < 0 || !b.filtersNothing(p, first) {
+	if first < 0 || !w.flow.filtersNothing(p, first) {
 		return 0, 0, false
 	}
 	scan, ok := p.nodes[first].(*EnumerateCollection)
-	end = first + 1 + len(filtersAbove(b, p, first))
+	end = first + 1 + len(p.filtersAbove(first, w.flow.steady))
 	return first, end, ok && scan.Hint == nil && !scan.Random && end < len(p.nodes)
 }
 
 // extremesOfCollect replaces a COLLECT that has only MIN and MAX by one lookup for each.
-func extremesOfCollect(b *builder, p *Plan) bool {
-	first, end, ok := filteredScan(b, p)
+func (w rewriter) extremesOfCollect(p *Plan) bool {
+	first, end, ok := w.filteredScan(p)
 	if !ok {
 		return false
 	}
@@ -70,11 +67,11 @@ func extremesOfCollect(b *builder, p *Plan) bool {
 	}
 	var lookups []Node
 	for _, a := range c.Aggregates {
-		lookup := extremeLookup(b, p.nodes[first:end], a.Func, a.Arg)
+		lookup := w.extremeLookup(p.nodes[first:end], a.Func, a.Arg)
 		if lookup == nil {
 			return false
 		}
-		found := b.subquery()
+		found := w.flow.subquery()
 		lookups = append(lookups, &SubqueryNode{Plan: lookup, Out: found},
 			&Calculation{Expr: &ast.Index{Pos: a.Pos, Of: ref(found), Index: literal(value.Int(0))}, Out: a.Var})
 	}
@@ -83,23 +80,23 @@ func extremesOfCollect(b *builder, p *Plan) bool {
 }
 
 // extremeOfSubquery makes a subquery return one row if only MIN or MAX reads it.
-func extremeOfSubquery(b *builder, s *SubqueryNode, above []Node) bool {
-	first, end, ok := filteredScan(b, s.Plan)
+func (w rewriter) extremeOfSubquery(s *SubqueryNode, above []Node) bool {
+	first, end, ok := w.filteredScan(s.Plan)
 	if !ok {
 		return false
 	}
 	function := ""
-	b.visit(above, func(e ast.Expr) bool {
+	w.flow.visit(above, func(e ast.Expr) bool {
 		if call, ok := e.(*ast.Call); ok && len(call.Args) == 1 && isRef(call.Args[0], s.Out) {
 			function = call.Name
 		}
 		return function == ""
 	})
 	result, ok := s.Plan.nodes[end].(*Return)
-	if !ok || function == "" || b.needed(b.whole)[s.Out] != 1 {
+	if !ok || function == "" || w.flow.needed(w.whole)[s.Out] != 1 {
 		return false
 	}
-	lookup := extremeLookup(b, s.Plan.nodes[first:end], function, result.Expr)
+	lookup := w.extremeLookup(s.Plan.nodes[first:end], function, result.Expr)
 	if lookup != nil {
 		s.Plan.nodes = append(s.Plan.nodes[:first], lookup.nodes[1:]...)
 	}
@@ -107,27 +104,27 @@ func extremeOfSubquery(b *builder, s *SubqueryNode, above []Node) bool {
 }
 
 // extremeLookup writes MIN or MAX over a scan and its filters as SORT and LIMIT 1. It returns nil if no index serves that.
-func extremeLookup(b *builder, loop []Node, function string, arg ast.Expr) *Plan {
+func (w rewriter) extremeLookup(loop []Node, function string, arg ast.Expr) *Plan {
 	scan := loop[0].(*EnumerateCollection)
 	of, path, ok := pathOf(arg)
 	if function != "MIN" && function != "MAX" || !ok || of != scan.Fetch.Out || len(path) == 0 {
 		return nil
 	}
-	doc := b.variable(of.Name)
+	doc := w.flow.variable(of.Name)
 	p := &Plan{nodes: []Node{&Singleton{}, &EnumerateCollection{Collection: scan.Collection, Fetch: Fetch{Out: doc}}}}
 	for _, filter := range loop[1:] {
 		p.add(cloneNode(filter))
 	}
-	b.replace(p.nodes, map[*ast.Variable]ast.Expr{of: ref(doc)})
+	w.flow.replace(p.nodes, map[*ast.Variable]ast.Expr{of: ref(doc)})
 	field := attributes(ref(doc), path)
 	notNull := &ast.Binary{Pos: arg.At(), Op: ast.OpGreater, L: field, R: literal(value.Null())}
-	if b.Mutant != "min-of-null" {
+	if w.mutant != "min-of-null" {
 		p.add(&Filter{Cond: notNull})
 	}
 	p.add(&Sort{Keys: []SortKey{{Expr: field, Desc: function == "MAX"}}})
 	p.add(&LimitNode{Count: literal(value.Int(1))})
 	p.add(&Return{Expr: field})
-	if !servedByIndex(b, clonePlan(p), notNull) {
+	if !w.servedByIndex(clonePlan(p), notNull) {
 		return nil
 	}
 	return p
@@ -135,9 +132,9 @@ func extremeLookup(b *builder, loop []Node, function string, arg ast.Expr) *Plan
 
 // servedByIndex reports whether an index gives the order of a plan and decides all its filters but one. With other
 // filters the search for the first row could fetch every document, which costs more than a scan.
-func servedByIndex(b *builder, trial *Plan, except ast.Expr) bool {
-	useIndexes(b, trial)
-	indexForSort(b, trial)
+func (w rewriter) servedByIndex(trial *Plan, except ast.Expr) bool {
+	w.run("use-indexes", trial)
+	w.run("use-index-for-sort", trial)
 	return !slices.ContainsFunc(trial.nodes, func(n Node) bool {
 		switch n := n.(type) {
 		case *Sort:

@@ -7,11 +7,11 @@ import (
 )
 
 // filtersAbove returns the filters right above place i, up to the first one that must see all its rows.
-func filtersAbove(b *builder, p *Plan, i int) []*Filter {
+func (p *Plan) filtersAbove(i int, steady func(...ast.Expr) bool) []*Filter {
 	var out []*Filter
 	for _, n := range p.nodes[i+1:] {
 		f, ok := n.(*Filter)
-		if !ok || !b.steady(f.Cond) || mayFail(f) {
+		if !ok || !steady(f.Cond) || mayFail(f) {
 			break
 		}
 		out = append(out, f)
@@ -25,14 +25,14 @@ func usesOthers(used varSet, v *ast.Variable) bool {
 }
 
 // hashJoinLists makes a loop that searches the same array again and again find its elements by hash.
-func hashJoinLists(b *builder, p *Plan) bool {
+func (w rewriter) hashJoinLists(p *Plan) bool {
 	changed := false
 	for i := 1; i < len(p.nodes); i++ {
 		list, ok := p.nodes[i].(*EnumerateList)
-		if !ok || list.Key != nil || !repeatsArray(b, p, i, list.In) {
+		if !ok || list.Key != nil || !w.repeatsArray(p, i, list.In) {
 			continue
 		}
-		for at, f := range filtersAbove(b, p, i) {
+		for at, f := range p.filtersAbove(i, w.flow.steady) {
 			key, probe := equality(f.Cond, list.Out, func(used varSet) bool { return usesOthers(used, list.Out) })
 			// An earlier filter may be there to prevent the warnings of this one.
 			if key != nil && (at == 0 || silent(f.Cond)) {
@@ -46,7 +46,7 @@ func hashJoinLists(b *builder, p *Plan) bool {
 }
 
 // repeatsArray reports whether the loop at place i can run several times over the same array.
-func repeatsArray(b *builder, p *Plan, i int, in ast.Expr) bool {
+func (w rewriter) repeatsArray(p *Plan, i int, in ast.Expr) bool {
 	var v *ast.Variable
 	switch in := in.(type) {
 	case *ast.Ref:
@@ -63,44 +63,44 @@ func repeatsArray(b *builder, p *Plan, i int, in ast.Expr) bool {
 			return true
 		}
 	}
-	return p != b.whole
+	return p != w.whole
 }
 
 // pushFilters moves filters on the rows of a subquery into it, where they can run before its sorts and groups.
-func pushFilters(b *builder, p *Plan) bool {
+func (w rewriter) pushFilters(p *Plan) bool {
 	changed := false
-	for i := 1; i < len(p.nodes) && !b.over(); i++ {
+	for i := 1; i < len(p.nodes); i++ {
 		list, ok := p.nodes[i].(*EnumerateList)
 		if !ok {
 			continue
 		}
-		filters := filtersAbove(b, p, i)
-		if len(filters) == 0 {
+		filters := p.filtersAbove(i, w.flow.steady)
+		if len(filters) == 0 || w.over() {
 			continue
 		}
-		sub, pushed := exclusiveSubquery(b, list.In), false
+		sub, pushed := w.exclusiveSubquery(list.In), false
 		for _, f := range filters {
 			if sub != nil && pushFilter(sub, list.Out, f.Cond) {
 				p.drop(f)
 				changed, pushed = true, true
 			}
 		}
-		if pushed && !b.off["move-filters-up"] {
-			moveFiltersUp(b, sub)
-			pushFilters(b, sub)
+		if pushed {
+			w.run("move-filters-up", sub)
+			w.pushFilters(sub)
 		}
 	}
 	return changed
 }
 
 // exclusiveSubquery returns the plan of the subquery that e names, if it has no effects and no other reader.
-func exclusiveSubquery(b *builder, e ast.Expr) (found *Plan) {
+func (w rewriter) exclusiveSubquery(e ast.Expr) (found *Plan) {
 	r, ok := e.(*ast.Ref)
-	if !ok || b.needed(b.whole)[r.Var] != 1 && b.Mutant != "push-into-shared" {
+	if !ok || w.flow.needed(w.whole)[r.Var] != 1 && w.mutant != "push-into-shared" {
 		return nil
 	}
-	eachPlan(b.whole, b.inline, func(p *Plan) {
-		if i := p.subqueryOf(r.Var, len(p.nodes)); i >= 0 && b.steadyNode(p.nodes[i]) {
+	eachPlan(w.whole, w.inline, func(p *Plan) {
+		if i := p.subqueryOf(r.Var, len(p.nodes)); i >= 0 && w.flow.steadyNode(p.nodes[i]) {
 			found = p.nodes[i].(*SubqueryNode).Plan
 		}
 	})

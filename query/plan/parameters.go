@@ -89,24 +89,20 @@ func silent(e ast.Expr) bool {
 }
 
 // foldParameters decides the alternatives of filters that depend on parameters alone.
-func foldParameters(b *builder, p *Plan) bool {
-	if len(b.Bind) == 0 {
-		return false
-	}
-	s := specializer{b: b, known: b.definitions(p)}
+func (s specializer) foldParameters(p *Plan) bool {
 	changed := false
 	for _, n := range p.nodes {
 		f, ok := n.(*Filter)
 		if !ok {
 			continue
 		}
-		before, parts := len(b.whole.Assumptions), conjuncts(f.Cond)
+		before, parts := len(s.whole.Assumptions), conjuncts(f.Cond)
 		for i, part := range parts {
 			if len(uses(part)) > 0 { // the others run once, before the loop, and need no plan of their own
 				parts[i] = s.condition(part)
 			}
 		}
-		if len(b.whole.Assumptions) > before {
+		if len(s.whole.Assumptions) > before {
 			f.Cond, changed = join(ast.OpAnd, parts), true
 		}
 	}
@@ -115,12 +111,14 @@ func foldParameters(b *builder, p *Plan) bool {
 
 // specializer simplifies conditions for the bound parameters, and records what it assumes of them.
 type specializer struct {
-	b     *builder
-	known map[*ast.Variable]ast.Expr
+	bind   map[string]value.Value
+	whole  *Plan // takes the assumptions
+	mutant string
+	known  map[*ast.Variable]ast.Expr
 }
 
 func (s specializer) parameter(name string) (value.Value, bool) {
-	v, ok := s.b.Bind[name]
+	v, ok := s.bind[name]
 	return v, ok
 }
 
@@ -144,7 +142,7 @@ func (s specializer) condition(e ast.Expr) ast.Expr {
 	if !ok {
 		return e
 	}
-	s.b.whole.Assumptions = append(s.b.whole.Assumptions, Assumption{Cond: cond, Holds: truth(v)})
+	s.whole.Assumptions = append(s.whole.Assumptions, Assumption{Cond: cond, Holds: truth(v)})
 	return &ast.Literal{Pos: e.At(), Value: value.Bool(truth(v))}
 }
 
@@ -159,7 +157,7 @@ func (s specializer) logical(e *ast.Binary) ast.Expr {
 	}
 	right := s.condition(e.R)
 	switch v, ok := literalOf(right); {
-	case ok && (truth(v) != decisive || s.b.Mutant == "parameter-never-decides"):
+	case ok && (truth(v) != decisive || s.mutant == "parameter-never-decides"):
 		return left
 	case ok && silent(left):
 		return right

@@ -24,10 +24,13 @@ const (
 // catalogue has the rules in the order in which they are applied, each to every plan, those within it first.
 var catalogue = []Rule{
 	{Name: "fold-constants", Doc: "Expressions without variables are computed once, when the plan is made, unless they warn.", apply: foldConstants},
-	{Name: "count-groups", Doc: "COLLECT counts the rows of a group instead of keeping them if only LENGTH reads its INTO.", apply: countGroups},
+	{Name: "count-groups", Doc: "COLLECT counts the rows of a group instead of keeping them if only LENGTH reads its INTO.", apply: rewriting(rewriter.countGroups)},
 	{Name: "inline-subqueries", Doc: "FOR x IN (FOR ...) becomes a loop within the loop.", apply: inlineSubqueries},
 	{Name: "inline-calculations", Doc: "Attributes, constants and parameters stand in place of the variables that LET gave them.", apply: inlineCalculations},
-	{Name: "fold-parameters", Doc: "Alternatives of a filter that depend only on parameters are decided during planning; each outcome has its own cached plan.", apply: foldParameters},
+	{Name: "fold-parameters", Doc: "Alternatives of a filter that depend only on parameters are decided during planning; each outcome has its own cached plan.",
+		apply: func(b *builder, p *Plan) bool {
+			return len(b.Bind) > 0 && specializer{bind: b.Bind, known: b.definitions(p), whole: b.whole, mutant: b.Mutant}.foldParameters(p)
+		}},
 	{Name: "split-filters", Doc: "Each side of an AND becomes a filter of its own.", apply: splitFilters},
 	{Name: "replace-or-with-in", Doc: "Several equalities of one attribute that are joined by OR become one IN.", apply: replaceOrWithIn},
 	{Name: "remove-redundant-filters", Doc: "A filter that was asked right before is not asked again.", apply: removeRepeatedFilters},
@@ -35,11 +38,11 @@ var catalogue = []Rule{
 	{Name: "remove-unnecessary-calculations", Doc: "Variables, aggregates and groups that nobody reads are not computed.", apply: removeUnused},
 	{Name: "move-calculations-up", Doc: "What does not depend on a loop or subquery is computed before it.", apply: moveCalculationsUp},
 	{Name: "move-filters-up", Doc: "Filters are asked as soon as their variables are there: before other loops, sorts and groups.", apply: moveFiltersUp},
-	{Name: "push-filters-into-subqueries", Doc: "Filters on the rows of a subquery run inside it, where they can use indexes.", apply: pushFilters},
+	{Name: "push-filters-into-subqueries", Doc: "Filters on the rows of a subquery run inside it, where they can use indexes.", apply: rewriting(rewriter.pushFilters)},
 	{Name: "stop-subqueries", Doc: "Subqueries of which only the first rows matter end after those.", apply: stopSubqueries},
 	{Name: "count-subqueries", Doc: "Subqueries of which only the length matters are counted, not kept.", apply: countSubqueries},
 	{Name: "remove-redundant-sorts", Doc: "Sorts of one row, by constants, or before what loses the order are dropped.", apply: removeSorts},
-	{Name: "min-max-index", Doc: "MIN and MAX of an indexed attribute read one end of the index.", apply: minMaxIndex},
+	{Name: "min-max-index", Doc: "MIN and MAX of an indexed attribute read one end of the index.", apply: rewriting(rewriter.minMaxIndex)},
 	{Name: "traversal-filters", Doc: "Conditions on the path of a traversal are asked at each step, and bound its depth.", apply: pathFilterRule},
 	{Name: "interchange-adjacent-enumerations", Doc: "Adjacent loops run in the order that costs least.", apply: interchange, phase: chooseOrders},
 	{Name: "legacy-searches", Doc: "FOR over NEAR, WITHIN and FULLTEXT reads the index row by row.", apply: legacySearches, phase: afterOrders},
@@ -51,7 +54,7 @@ var catalogue = []Rule{
 	{Name: "count-only", Doc: "Counting a whole collection reads none of its documents.", apply: countOnly, phase: afterOrders},
 	{Name: "collect-sorted", Doc: "Rows that come sorted by the keys of COLLECT are grouped one after another.", apply: collectMethod, phase: afterOrders},
 	{Name: "hash-join", Doc: "A collection that is joined by an equality without an index is read once.", apply: hashJoin, phase: afterOrders},
-	{Name: "hash-join-lists", Doc: "A subquery result or another array that is joined by an equality is searched through a hash table.", apply: hashJoinLists, phase: afterOrders},
+	{Name: "hash-join-lists", Doc: "A subquery result or another array that is joined by an equality is searched through a hash table.", apply: rewriting(rewriter.hashJoinLists), phase: afterOrders},
 	{Name: "move-calculations-down", Doc: "What filters and limits do not need is computed after them.", apply: moveCalculationsDown, phase: afterOrders},
 	{Name: "filter-early", Doc: "Filters right above a scan are asked of the stored text.", apply: filterEarly, phase: afterOrders},
 	{Name: "sort-limit", Doc: "A sort with a LIMIT behind it keeps only as many rows.", apply: sortLimit, phase: afterOrders},

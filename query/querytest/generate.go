@@ -114,7 +114,7 @@ func Generate(seed uint64, d *Dataset, cover *Coverage) Generated {
 	case n < 30:
 		g.out.Text = g.fromIndex()
 	case n >= 90:
-		g.out.Text = pick(g.source, optionalFilters, extremes, groupSizes, subqueryJoin, subqueryFilter)(g)
+		g.out.Text = shortcuts{g.source, g}.query()
 	default:
 		g.out.Text = g.block(g.between(1, 2))
 	}
