@@ -69,6 +69,7 @@ func (r *rig) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 		w.Header().Set("Selvedge-Session", session)
 	}
 	w.WriteHeader(http.StatusOK)
+	w.Header().Set("Selvedge-Session", "too late")
 	_, _ = io.Copy(w, hr.Body)
 }
 

@@ -28,6 +28,7 @@ type part struct {
 	header http.Header // borrowed from the worker
 	buffer []byte      // likewise; the unsent end of the reply's body
 	status int
+	values [len(replyHeaders)]string
 	isHead bool
 	broken atomic.Bool
 }
@@ -47,10 +48,8 @@ func (p *part) serve() {
 	}
 	p.handle(request)
 	fields := Fields{Status: strconv.Itoa(p.status)}
-	for _, field := range replyHeaders {
-		if values := p.header[headerNames[field]]; len(values) > 0 {
-			fields[field] = values[0]
-		}
+	for i, field := range replyHeaders {
+		fields[field] = p.values[i]
 	}
 	if p.status == 0 || p.broken.Load() || fields.size() > math.MaxUint16 {
 		out.send(ctx, frame{id: p.id, kind: kindReset}, nil)
@@ -104,10 +103,16 @@ func (p *part) handle(r *http.Request) {
 // Header implements http.ResponseWriter.
 func (p *part) Header() http.Header { return p.header }
 
-// WriteHeader implements http.ResponseWriter.
+// WriteHeader implements http.ResponseWriter. Like net/http it copies the headers, because the handler may reuse their slices.
 func (p *part) WriteHeader(status int) {
-	if p.status == 0 && status >= http.StatusOK {
-		p.status = status
+	if p.status != 0 || status < http.StatusOK {
+		return
+	}
+	p.status = status
+	for i, field := range replyHeaders {
+		if values := p.header[headerNames[field]]; len(values) > 0 {
+			p.values[i] = values[0]
+		}
 	}
 }
 
