@@ -27,7 +27,7 @@ var errStopped = errors.New("replication of the fabric has stopped")
 func (r *Runner) Await(ctx context.Context, w Want) error {
 	id := r.waits.Add(1)
 	met := make(chan struct{})
-	r.put(input{call: func() { r.met[id] = met; r.machine.Want(r.now(), id, w) }})
+	r.put(input{want: true, call: func() { r.met[id] = met; r.machine.Want(r.now(), id, w) }})
 	cause := errStopped
 	select {
 	case <-met:

@@ -125,7 +125,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		m.sleep = 0
 	}
 	b.Echo -= m.cfg.monoOffset()
-	p.heard.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
+	p.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
 	p.beats.within, p.follows.confirmed = max(int64(b.Within), beatSteady), b.Follows
 	m.routes.followsPending = m.routes.followsPending || p.follows.confirmed != p.follows.version && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)

@@ -63,6 +63,8 @@ type heard struct {
 	shortest int64 // of all round trips
 	timed    bool  // rtt is measured
 	offset   int64 // its wall clock less ours
+	// unconfirmed means that the last message showed a clock that is behind, and may only have been late.
+	unconfirmed bool
 }
 
 // open begins a session.
@@ -139,8 +141,8 @@ func (m *Machine) onHello(p *peer, h Hello) {
 	inherited := m.cfg.isSuccessor() && !p.hellos.everGreeted
 	p.hellos.everGreeted = p.hellos.everGreeted || p.hellos.greeted
 	p.feature, p.idle.received = h.Feature, false
-	if another || !p.heard.timed { // heartbeats tell it better, and how late they are
-		p.heard.offset = h.Wall + p.rtt()/2 - m.now.Wall
+	if another || !p.heard.timed || p.heard.unconfirmed { // heartbeats tell it better, and how late they are
+		p.estimateOffset(m.now, h.Wall, h.Echo == m.cfg.Start)
 	}
 	if fresh || h.Vector.Dominates(p.heard.vector) {
 		p.heard.vector, p.heard.end, p.heard.at = h.Vector, h.End, m.now.Mono

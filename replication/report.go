@@ -92,7 +92,7 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 	p.out.credit(h.Credit)
 	m.unsent = m.unsent || p.out.due
 	h.Echo -= m.cfg.monoOffset()
-	p.heard.measure(m.now, h.Mono, h.Wall, h.Echo, h.Held)
+	p.measure(m.now, h.Mono, h.Wall, h.Echo, h.Held)
 	if o := m.known(p.origin); o != nil && !p.joining {
 		o.said.at = m.now.Mono
 		m.hear(o, claim{vector: h.Vector, vouched: h.Vouched, end: h.End})
@@ -109,32 +109,6 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 		if o := m.known(id); o != nil && o.said.newest.vouched > 0 && id != p.origin {
 			m.passOn(p, o)
 		}
-	}
-}
-
-// lateAfter is from which delay on, in milliseconds, a heartbeat says nothing of the other clock: it may have waited here or there,
-// on a machine with too much to do, and then that clock seems to be late. It counts from the shortest round trip of the link.
-const lateAfter = 1000
-
-// measure takes the times of a heartbeat.
-func (h *heard) measure(now Instant, mono, wall, echo, held int64) {
-	h.mono, h.at = mono, now.Mono
-	rtt := now.Mono - echo - held
-	answers := echo >= 0 && rtt >= 0
-	if !answers {
-		rtt = h.roundTrip()
-	}
-	if answers && (!h.timed || rtt < h.shortest) {
-		h.shortest = rtt
-	}
-	if !h.timed || answers && rtt <= h.shortest+lateAfter {
-		h.offset = wall + rtt/2 - now.Wall
-	}
-	if answers {
-		if h.timed {
-			rtt = (7*h.rtt + rtt + 4) / 8
-		}
-		h.rtt, h.timed = rtt, true
 	}
 }
 

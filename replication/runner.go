@@ -79,6 +79,7 @@ type input struct {
 	up      bool
 	down    bool
 	call    func()
+	want    bool // call only starts a wait, so it need not end a batch of events
 }
 
 // inboxLimit is how many events may wait until frames are dropped, which the protocol repairs. Other events are always taken.
@@ -200,7 +201,7 @@ func (r *Runner) show() {
 	r.shown.Unlock()
 	if r.cfg.OnClock != nil {
 		for i := range status.Peers {
-			if p := &status.Peers[i]; p.Connected && p.Silent >= 0 && !p.Idle {
+			if p := &status.Peers[i]; p.Connected && p.Silent >= 0 && !p.Idle && !p.Unsure {
 				r.cfg.OnClock(p.Name, p.Offset, p.Silent)
 			}
 		}
@@ -210,16 +211,26 @@ func (r *Runner) show() {
 // mostAtOnce is how many events are taken before their effects are carried out.
 const mostAtOnce = 512
 
+// maxBytesAtOnce bounds the entries among those events. While they are applied, the runner sends no local commits, credits or heartbeats.
+const maxBytesAtOnce = 1 << 20
+
 // takeWaiting takes the next event, and while events are messages of a steady stream, those that wait behind them. A location that is behind then applies many
 // entries in each group, and catches up.
 func (r *Runner) takeWaiting() {
-	for range mostAtOnce {
+	for taken, size := 0, 0; taken < mostAtOnce && size < maxBytesAtOnce; taken++ {
 		in, ok := r.inbox.take()
 		if !ok {
 			return
 		}
-		switch in.message.(type) {
-		case Entries, Beat, Heartbeat, Credit, Follow, Pull:
+		if in.want {
+			r.take(in)
+			continue
+		}
+		switch message := in.message.(type) {
+		case Entries:
+			size += len(message.Batch)
+			r.take(in)
+		case Beat, Heartbeat, Credit, Follow, Pull:
 			r.take(in)
 		default:
 			r.carryOut()

@@ -78,6 +78,7 @@ type PeerStatus struct {
 	Idle      bool       // heartbeats are suspended, so some seconds of silence are normal
 	RTT       int64      // milliseconds; zero when it is not measured
 	Offset    int64      // milliseconds that its clock is ahead of ours
+	Unsure    bool       // Offset awaits a measurement
 	Silent    int64      // milliseconds since it was last heard, -1 when never
 	Applied   clock.Time // of our own log, durable at the peer as it last said
 	InFlight  uint64
@@ -174,7 +175,7 @@ func (o *origin) queued() (entries, bytes int) {
 func (m *Machine) peerStatus(p *peer) PeerStatus {
 	s := PeerStatus{
 		Name: p.name, Origin: p.origin, Connected: p.ready, Refused: p.refused, Joining: p.joining, Idle: suspended(m, p),
-		RTT: p.heard.rtt, Offset: p.heard.offset, Silent: -1, InFlight: p.out.inFlight(),
+		RTT: p.heard.rtt, Offset: p.heard.offset, Unsure: p.heard.unconfirmed, Silent: -1, InFlight: p.out.inFlight(),
 	}
 	if p.heard.at != 0 {
 		s.Silent = m.now.Mono - p.heard.at

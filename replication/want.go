@@ -132,6 +132,9 @@ func (m *Machine) lacking(w *pendingWant, stopAtFirst bool) []Lack {
 	if len(w.Held) == 0 || w.Copies == Everywhere && m.covered(&claim{vector: m.assess.stable}, w.Held) {
 		return out
 	}
+	if stopAtFirst && w.Copies == Everywhere {
+		return append(out, Lack{AgeMs: -1}) // naming the members would compare a vector with each of them
+	}
 	stale := len(out)
 	copies := 1
 	for _, o := range m.origins {

@@ -1,0 +1,32 @@
+package replication
+
+import "testing"
+
+// TestDelayIsNoClockOffset delays the first messages of a session, before any short round trip is known.
+func TestDelayIsNoClockOffset(t *testing.T) {
+	t.Parallel()
+	const hour = 3_600_000
+	at := func(ms int64) Instant { return Instant{Mono: ms, Wall: ms} }
+	for _, c := range []struct{ offset, delay, tolerance int64 }{
+		{0, 9000, 0}, {0, 10, firstRTT}, {-3000, 10, firstRTT}, {3000, 10, firstRTT}, {-hour, 9000, 9000}, {hour, 9000, 9000},
+	} {
+		var p peer
+		check := func(step string) {
+			if miss := p.heard.offset - c.offset; p.heard.unconfirmed || max(miss, -miss) > c.tolerance {
+				t.Errorf("%+v, %s: offset %d, unconfirmed %v", c, step, p.heard.offset, p.heard.unconfirmed)
+			}
+		}
+		p.open(0)
+		if p.estimateOffset(at(c.delay), c.offset, false); !p.heard.unconfirmed {
+			check("hello")
+		}
+		p.estimateOffset(at(c.delay), c.offset, true)
+		check("reply")
+		p.measure(at(c.delay), 0, c.offset, -1, 0)
+		check("heartbeat without echo")
+		p.measure(at(c.delay), 0, c.offset, 0, 0)
+		check("heartbeat delayed on the way here")
+		p.measure(at(2*c.delay), 2*c.delay, 2*c.delay+c.offset, c.delay, 0)
+		check("heartbeat delayed on the way there")
+	}
+}
