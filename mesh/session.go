@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/hrtimer"
 )
 
 // maxInFlight bounds the bytes on an emulated link: 32 MiB are 128 MiB/s at a delay of 250 ms.
@@ -259,6 +260,8 @@ func (s *session) ping(now time.Duration) {
 func (s *session) write() error {
 	w := writer{session: s, link: NewEmulator[message](s.t.cfg.Env.Rand.Uint64()), timer: s.t.cfg.Env.Clock.Timer(time.Hour)}
 	defer w.timer.Stop()
+	var waker hrtimer.Waker // without it an emulated link is up to a millisecond slower than its setting
+	defer waker.Close()
 	for {
 		select {
 		case <-s.failed:
@@ -274,6 +277,7 @@ func (s *session) write() error {
 		}
 		if wait > 0 {
 			w.timer.Reset(wait)
+			waker.After(wait)
 		}
 		select {
 		case <-s.failed:
