@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/hrtimer"
 )
 
 // Options are what all workloads share.
@@ -110,6 +111,7 @@ func Workloads() []Workload {
 		{"tenants", "latency of short requests beside another tenant at full load", "--duration 30s --writers 32 --rate 200", tenants},
 		{"replicate", "highest commit rate at which other locations see commits within 20 ms", "--locations 3 --rate 4000", replicate},
 		{"visibility", "time until other locations see a commit, at one rate", "--wan real --rate 1000", visibility},
+		{"catch-up", "latency of local commits while a backlog of another location is applied", "--documents 1000000 --rate 1000", atTwoLocations((*planet).catchUp)},
 		{"many-locations", "start, rest and memory of a planet in one process, and the time until its writes are everywhere", "--locations 200 --rate 110 --duration 60s", manyLocations},
 		{"trees", "bytes, copies and delays of replication in a simulated planet with many locations", "--locations 300 --duration 1s", trees},
 		{"simulator", "speed of simulations with all faults and without, against real time", "--locations 200 --duration 60s", simulator},
@@ -229,11 +231,17 @@ func openLoop(rate int, duration time.Duration, work func(i int64, planned time.
 	const slots = 4096 // calls under way at once; beyond it the loop itself waits, which the planned times show
 	gate := make(chan struct{}, slots)
 	var group sync.WaitGroup
+	var waker hrtimer.Waker // a late start would count as latency
+	defer waker.Close()
+	timer := time.NewTimer(duration)
+	defer timer.Stop()
 	began, gap := time.Now(), time.Duration(float64(time.Second)/float64(rate))
 	for i := range planned(rate, duration) {
 		planned := began.Add(time.Duration(i) * gap)
 		if ahead := time.Until(planned); ahead > 0 {
-			time.Sleep(ahead)
+			timer.Reset(ahead)
+			waker.After(ahead)
+			<-timer.C
 		}
 		gate <- struct{}{}
 		group.Go(func() {
