@@ -337,10 +337,15 @@ func (r *Request) parseSystemDurability() error {
 	return c.system.parseCopies(r.Envelope.Durability)
 }
 
-// admit applies the limits of the caller, and then those of its tenant.
+// admit refuses a write to an overloaded fabric. It applies the limits of the caller, and then those of its tenant.
 func (r *Request) admit(ctx context.Context) error {
 	if r.Operation.Unmetered {
 		return nil
+	}
+	if f := r.Call.Fabric; f != nil && r.Operation.Class == operation.Writes {
+		if err := f.Admission.Check(); err != nil {
+			return AsError(err)
+		}
 	}
 	if err := r.admitSubject(ctx); err != nil {
 		return err

@@ -85,10 +85,13 @@ func (f *Fabric) Await(ctx context.Context, v clock.Vector) error {
 // Resume is Await for callers that continue the session. After a timeout the error names the location whose entries are
 // missing, and the result describes that moment.
 func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, error) {
+	var r RecallResult
 	for {
 		wake := f.pipeline.changed.wait()
 		core := f.Core()
-		r := core.Recall(v)
+		if !inTransit(r.missing, core) {
+			r = core.Recall(v)
+		}
 		if r.missing.Origin == 0 {
 			return r, nil
 		}
@@ -103,9 +106,23 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, erro
 				return r, err
 			}
 		case <-ctx.Done():
+			if r = f.Recall(v); r.missing.Origin == 0 {
+				return r, nil
+			}
 			return r, timedOut(ctx, f.Core().durable.Load().describeLag(r.missing))
 		}
 	}
+}
+
+// inTransit reports whether Recall would certainly find a row missing. Every group wakes all waiting sessions, and this saves them the
+// comparison of whole vectors.
+func inTransit(row clock.Row, c *Core) bool {
+	if row.Time <= c.state.Load().watermark {
+		return false
+	}
+	durable := c.durable.Load()
+	m, known := durable.members.ByOrigin(row.Origin)
+	return known && m.State == member.Joined && row.Time >= max(m.Incarnation, durable.members.Created().Time) && row.Time > durable.vector.At(row.Origin)
 }
 
 func (d *durableState) describeLag(missing clock.Row) string {

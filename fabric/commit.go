@@ -72,11 +72,14 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			continue
 		}
 		if conflicts == 0 {
+			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
+				return Receipt{}, err
+			}
 			if err := p.precede(ctx); err != nil {
 				return Receipt{}, err
 			}
 		}
-		r := &request{prepared: t, reply: make(chan ack, 1), early: c.async && t.allowsAsync(), lock: c.lock}
+		r := &request{prepared: t, reply: make(chan ack, 1), early: c.async && t.allowsAsync(), lock: c.lock, bulk: c.divisible && len(t.Puts) >= bulkPuts}
 		if c.divisible || conflicts >= inOrderAfter && !t.needs.readsIndex {
 			r.prepare = prepare
 		}
@@ -105,21 +108,28 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 	}
 }
 
-// submit queues a request and waits for its reply. The caller's share of the processor is released during the wait.
+// submit waits for room, queues a request and waits for its reply. The caller's share of the processor is released during the waits.
+// Overloaded means that the context ended before the request was queued, so it is not committed.
 func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn) (clock.Stamp, error) {
 	cancelled := ctx.Done()
 	if r.prepared.certain {
 		cancelled = nil
 	}
-	if !p.queue.put(r, p.cfg.QueueLimit) {
-		if err := p.gate.check(); err != nil {
-			return clock.Stamp{}, err
-		}
-		return clock.Stamp{}, failure(Overloaded, "%d transactions are waiting to be committed: try again in a moment", p.cfg.QueueLimit)
-	}
 	if turn != nil {
 		turn.Pause()
 		defer turn.Resume(ctx)
+	}
+	inLane := r.bulk && p.arbiter.Contended(p.cfg.Env.Clock.Monotonic())
+	if err := p.admission.admit(ctx, inLane); err != nil {
+		return clock.Stamp{}, err
+	}
+	if inLane {
+		defer p.admission.bulkLane.release()
+	}
+	if p.arbiter.Queued(); !p.queue.put(r) {
+		p.arbiter.Answered(1)
+		p.admission.room.release()
+		return clock.Stamp{}, p.gate.check()
 	}
 	select {
 	case a := <-r.reply:

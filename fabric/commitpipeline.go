@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/lockqueue"
+	"github.com/selvedge-db/selvedge/fabric/priority"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
@@ -22,6 +23,7 @@ import (
 //     acknowledgements, which the transaction must ask for, and ErrStale, which promises nothing.
 //   - Answers: each request that enters the queue gets exactly one, also when the store fails or the pipeline closes.
 //   - Bounds: at most cfg.QueueLimit requests queue, and at most groupsInFlight groups are between sequencing and disk.
+//   - Priority: remote entries, upkeep and bulk work yield to other commits, and do not starve (package priority).
 //   - Failure: the first failed write or sync shuts the gate permanently. Requests that still wait get the reason.
 //
 // Duties of the caller:
@@ -41,6 +43,8 @@ type commitPipeline struct {
 	distrust   error      // why the wall clock must not stamp the open group; nil if it may
 
 	queue      requestQueue
+	admission  *Admission
+	arbiter    *priority.Arbiter
 	delay      groupCommitDelay
 	locks      lockqueue.Queue // orders the transactions that are retried after a conflict
 	slots      chan struct{}   // holds one element for each group between begin and durable
@@ -58,9 +62,10 @@ type commitPipeline struct {
 
 // inFlight is a group on its way to disk and the requests that wait for it.
 type inFlight struct {
-	core  *Core
-	group *Group // nil when there is nothing to write
-	acks  []ack
+	core   *Core
+	group  *Group // nil when there is nothing to write
+	acks   []ack
+	queued int // how many of the requests came through the queue
 }
 
 // ack is the answer to a request.
@@ -76,6 +81,7 @@ type request struct {
 	prepare  prepareFunc     // not nil: prepare it again on the sequencing side when it is stale
 	reply    chan ack        // has room for the one answer
 	early    bool            // acknowledge when sequenced, before durable
+	bulk     bool            // a large chunk of a bulk request
 	lock     *lockqueue.Lock // ends when the transaction is visible; nil for none
 }
 
@@ -94,6 +100,7 @@ func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *c
 	}
 	p := &commitPipeline{cfg: cfg, precede: precede, slots: make(chan struct{}, slots), groups: make(chan inFlight, groupsInFlight),
 		resumed: make(chan struct{}, 1), sequenced: make(chan struct{}), persisted: make(chan struct{})}
+	p.admission, p.arbiter = newAdmission(cfg.QueueLimit), priority.NewArbiter()
 	p.core.Store(core)
 	p.queue.wake = make(chan struct{}, 1)
 	p.changed.init()
@@ -148,11 +155,11 @@ type requestQueue struct {
 	wake   chan struct{} // signals a new request or the close; capacity 1
 }
 
-// put adds a request. It returns false if the queue is full or closed.
-func (q *requestQueue) put(r *request, limit int) bool {
+// put adds a request. It returns false if the queue is closed.
+func (q *requestQueue) put(r *request) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.closed || len(q.list) >= limit {
+	if q.closed {
 		return false
 	}
 	q.list = append(q.list, r)
@@ -182,6 +189,13 @@ func (q *requestQueue) len() int {
 	return len(q.list)
 }
 
+// drained reports whether the queue is open and empty.
+func (q *requestQueue) drained() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.list) == 0 && !q.closed
+}
+
 func (q *requestQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -196,6 +210,9 @@ func (p *commitPipeline) sequence() {
 	var spare []*request
 	for open := true; open; {
 		<-p.queue.wake
+		if p.queue.drained() {
+			continue // the previous group took the request that sent this signal
+		}
 		p.delay.wait(&p.queue, p.cfg.Env.Clock.Monotonic)
 		err := p.group(func(core *Core, wall int64) []ack {
 			var list []*request
@@ -263,7 +280,10 @@ func (p *commitPipeline) admitWrites() error {
 // order sequences requests in the open group.
 func (p *commitPipeline) order(core *Core, wall int64, list []*request) []ack {
 	acks := make([]ack, len(list))
+	interactive := false
 	for i, r := range list {
+		p.admission.room.release()
+		interactive = interactive || !r.bulk
 		if err := p.admitWrites(); err != nil {
 			acks[i] = ack{r, clock.Stamp{}, err}
 			continue
@@ -277,6 +297,7 @@ func (p *commitPipeline) order(core *Core, wall int64, list []*request) []ack {
 		}
 		acks[i] = ack{r, stamp, err}
 	}
+	p.arbiter.Sequenced(p.cfg.Env.Clock.Monotonic(), core.seq.OpenBytes(), interactive)
 	return acks
 }
 
@@ -302,8 +323,12 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 	if err != nil {
 		p.fail(err)
 	}
+	queued := 0
 	for i := range acks {
 		a := &acks[i]
+		if a.request.prepared != nil {
+			queued++
+		}
 		if err != nil && (a.err == nil || errors.Is(a.err, sequencer.ErrStale)) {
 			a.err = err
 		}
@@ -320,7 +345,7 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 		p.markActive()
 	}
 	p.delay.unanswered.Add(countUnanswered(acks))
-	p.groups <- inFlight{core, g, acks}
+	p.groups <- inFlight{core, g, acks, queued}
 }
 
 // persist is the goroutine of the disk: it waits for one group after another to be durable, and answers the requests.
@@ -339,6 +364,7 @@ func (p *commitPipeline) persist() {
 			}
 			a.request.reply <- a
 		}
+		p.arbiter.Answered(g.queued)
 		if g.group != nil && err == nil {
 			p.changed.fire()
 			if p.cfg.OnDurable != nil {

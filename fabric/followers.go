@@ -33,7 +33,7 @@ func (fs *Followers) Open(cfg Config) (*Fabric, error) {
 	p := newPipeline(cfg, nil, nil)
 	close(p.sequenced) // neither goroutine runs
 	close(p.persisted)
-	f := &Fabric{Scope: cfg.Scope, cfg: cfg, pipeline: p, stop: stop}
+	f := &Fabric{Scope: cfg.Scope, Admission: p.admission, cfg: cfg, pipeline: p, stop: stop}
 	fl := &follower{set: fs, fabric: f, applied: make(chan struct{}, 1)}
 	p.follower = fl
 

@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/priority"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -35,7 +36,7 @@ type Config struct {
 	// Fresh returns when everything is applied here that the other members had on disk when it was called. When ctx ends
 	// before, it names those that it waits for. nil: nobody else writes.
 	Fresh      func(ctx context.Context) (behind []string, err error)
-	QueueLimit int // transactions waiting to be sequenced; beyond it callers get Overloaded
+	QueueLimit int // transactions waiting to be sequenced; beyond it callers wait, and Admission.Check fails
 	// CheckGrowth fails while the tenant stores so much that state tables must not grow. It is nil for no limit.
 	CheckGrowth func() error
 	// OnDurable is called, on a goroutine of the fabric, when something became durable.
@@ -47,7 +48,8 @@ type Config struct {
 // Fabric is one database at one location, running: a Core with the goroutines that drive it. All that it writes goes through
 // the pipeline.
 type Fabric struct {
-	Scope Scope // never changes
+	Scope     Scope // never changes
+	Admission *Admission
 
 	cfg      Config
 	pipeline *commitPipeline
@@ -85,6 +87,7 @@ func Open(cfg Config) (*Fabric, error) {
 	f := &Fabric{Scope: cfg.Scope, cfg: cfg, stop: stop}
 	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
+	f.Admission = f.pipeline.admission
 	go f.pipeline.sequence()
 	go f.pipeline.persist()
 	if cfg.Fresh != nil && core.promises.mayBeEvicted() {
@@ -112,7 +115,7 @@ func (f *Fabric) Close() error {
 	return nil
 }
 
-// upkeepRound does one round of upkeep as a group of its own.
+// upkeepRound does one round of upkeep as a group of its own. If more is due, it lets the pending commits finish first.
 func (f *Fabric) upkeepRound(renew bool) (more bool) {
 	if f.Failure() != nil {
 		return false
@@ -127,7 +130,32 @@ func (f *Fabric) upkeepRound(renew bool) (more bool) {
 		}
 		return nil
 	})
+	if more {
+		f.pipeline.arbiter.Yield(f.cfg.Env.Clock.Monotonic())
+	}
 	return more && err == nil
+}
+
+// remoteStep is how many remote entries are merged between two checks for local commits.
+const remoteStep = 16
+
+// remoteBatch is the state of one call of ApplyRemote.
+type remoteBatch struct {
+	clock   env.Clock
+	entries []codec.Entry // not applied yet
+	refused []Refusal
+}
+
+// apply merges entries into the open group until it is full or the quantum has expired.
+func (b *remoteBatch) apply(core *Core, wall int64, quantum priority.Quantum) error {
+	for {
+		step := min(len(b.entries), remoteStep)
+		rest, refused, err := core.ApplySome(b.entries[:step], b.refused, wall)
+		b.entries, b.refused = b.entries[step-len(rest):], refused
+		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size) {
+			return err
+		}
+	}
 }
 
 // ApplyRemote merges entries of other locations, in causal order, and returns when they are sequenced; OnDurable
@@ -136,27 +164,31 @@ func (f *Fabric) ApplyRemote(entries []codec.Entry) ([]Refusal, error) {
 	if err := f.Failure(); err != nil {
 		return nil, err
 	}
-	var refused []Refusal
+	b, arbiter := remoteBatch{clock: f.cfg.Env.Clock, entries: entries}, f.pipeline.arbiter
 	var err error
-	for len(entries) > 0 && err == nil {
-		before := len(refused)
+	for first := true; len(b.entries) > 0 && err == nil; first = false {
+		before, asked := len(b.refused), b.clock.Monotonic()
+		if !first { // only a backlog yields, so that single entries are visible without delay
+			arbiter.Yield(asked)
+		}
 		closed := f.pipeline.group(func(core *Core, wall int64) []ack {
-			entries, refused, err = core.ApplySome(entries, refused, wall)
+			now := b.clock.Monotonic()
+			err = b.apply(core, wall, arbiter.Quantum(now, now-asked, len(core.pub.vector)-1))
 			return nil
 		})
 		if closed != nil {
 			return nil, closed
 		}
-		for i := before; err == nil && i < len(refused); i++ {
-			if latched := f.pipeline.latch(refused[i].Err); f.Failure() != nil {
+		for i := before; err == nil && i < len(b.refused); i++ {
+			if latched := f.pipeline.latch(b.refused[i].Err); f.Failure() != nil {
 				err = latched
 			}
 		}
-		if err == nil && len(entries) > 0 {
+		if err == nil && len(b.entries) > 0 {
 			err = f.Failure()
 		}
 	}
-	return refused, f.pipeline.latch(err)
+	return b.refused, f.pipeline.latch(err)
 }
 
 // Create makes the fabric with this location as its first member and anchor.

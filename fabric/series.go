@@ -386,6 +386,8 @@ func (c *Core) applyPoints(list []*pointsWork) (more bool, err error) {
 
 // pointsRound does a round of upkeep for time series beside the sequencing side, which it needs for its outcome alone.
 func (f *Fabric) pointsRound() (more bool) {
+	var behind []uint32
+	defer func() { f.Admission.throttle.Compacted(behind, f.Core().limits.Series.Points) }()
 	if f.Failure() != nil {
 		return false
 	}
@@ -407,6 +409,9 @@ func (f *Fabric) pointsRound() (more bool) {
 	for i := 0; err == nil && i < len(list); i++ {
 		err = list[i].do(state)
 		work = work || err == nil && (!list[i].round.Empty() || list[i].purge || list[i].merge)
+		if err == nil && list[i].merge && list[i].round.More {
+			behind = append(behind, list[i].collection.Number)
+		}
 	}
 	if err = errors.Join(err, state.Close()); err != nil {
 		f.pipeline.fail(err)

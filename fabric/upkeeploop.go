@@ -18,6 +18,7 @@ const (
 // rarely while it is idle. An idle fabric has a round only when the ceiling is due. Without other members it renews nothing,
 // because no peer waits for its vouched time (the time up to which its log is complete) and the next commit renews the ceiling itself.
 func (f *Fabric) upkeepLoop(ctx context.Context) {
+	defer f.Admission.throttle.Release()
 	for round := 0; ; round++ {
 		interval := time.Duration(0)
 		if round > 0 {

@@ -80,6 +80,7 @@ func (q *Queue) Await(ctx context.Context, l *Lock, read []sequencer.Scanned) er
 	l.reads.Store(&reads)
 	for {
 		older := q.older(l)
+		slices.Reverse(older) // if all waited for the oldest lock, each release would wake them all
 		at := slices.IndexFunc(older, func(o *Lock) bool { return overlap(*o.reads.Load(), reads) })
 		if at < 0 {
 			q.grant(l)

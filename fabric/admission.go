@@ -1,0 +1,91 @@
+package fabric
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/fabric/priority"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Admission decides when a commit may enter the queue. The request path refuses new writes of clients while the queue is full (Check),
+// before they cost any work. A commit that has begun waits for room instead, so background runners slow down and lose nothing.
+type Admission struct {
+	room     semaphore // a permit for each queued request
+	bulkLane semaphore // admits one bulk commit at a time while the fabric is contended
+	throttle priority.Throttle
+}
+
+func newAdmission(queueLimit int) *Admission {
+	return &Admission{room: make(semaphore, queueLimit), bulkLane: make(semaphore, 1)}
+}
+
+// bulkPuts is the number of written keys from which a chunk of a bulk request counts as bulk work.
+const bulkPuts = 256
+
+// Check fails with Overloaded while the commit queue is full.
+func (a *Admission) Check() error {
+	if len(a.room) == cap(a.room) {
+		return a.queueFull()
+	}
+	return nil
+}
+
+func (a *Admission) queueFull() error {
+	return failure(Overloaded, "%d transactions are waiting to be committed: try again in a moment", cap(a.room))
+}
+
+// admit takes room in the queue, and with inLane also the bulk lane. After an error the caller holds neither.
+func (a *Admission) admit(ctx context.Context, inLane bool) error {
+	if !a.room.acquire(ctx) {
+		return a.queueFull()
+	}
+	if inLane && !a.bulkLane.acquire(ctx) {
+		a.room.release()
+		return failure(Overloaded, "other bulk requests are waiting to be committed: try again in a moment")
+	}
+	return nil
+}
+
+// semaphore holds one element for each permit in use. Waiters are served in order.
+type semaphore chan struct{}
+
+// acquire takes a permit. It returns false if none is free before the context ends.
+func (s semaphore) acquire(ctx context.Context) bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case s <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (s semaphore) release() { <-s }
+
+// admitPoints waits while a time series of the transaction is throttled.
+func (a *Admission) admitPoints(ctx context.Context, t *Prepared, turn rows.Turn) error {
+	for _, g := range t.points {
+		for {
+			refilled := a.throttle.Take(g.collection.Number, g.Points)
+			if refilled == nil {
+				break
+			}
+			err := waitWithoutTurn(ctx, turn, func(ctx context.Context) error {
+				select {
+				case <-refilled:
+					return nil
+				case <-ctx.Done():
+					return failure(Overloaded, "points arrive faster than they are compacted, and these were not written: try again in a moment").in(g.collection.Name, "")
+				}
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

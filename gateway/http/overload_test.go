@@ -1,0 +1,59 @@
+package http
+
+import (
+	"runtime"
+	"sync"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	members "github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// TestOverloadRefusesOnlyNewWrites stalls the sequencer of a fabric whose queue has room for one commit.
+func TestOverloadRefusesOnlyNewWrites(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	var stall sync.Mutex
+	trust := func() string {
+		stall.Lock()
+		defer stall.Unlock()
+		return ""
+	}
+	f, err := fabric.Open(fabric.Config{Name: "busy", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 77}, QueueLimit: 1, Trust: trust})
+	if err == nil {
+		err = f.Create(t.Context(), members.Change{Kind: members.Create, Origin: 1, Fabric: "demo/busy", Name: "fra"})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.mu.Lock()
+	w.fabrics["demo/busy"] = f
+	w.mu.Unlock()
+	const busy = "/_fabric/busy/_api"
+	w.good(200, "POST", busy+"/collection", `{"name":"c"}`)
+
+	stall.Lock()
+	resume := sync.OnceFunc(stall.Unlock)
+	defer resume()
+	queued := make(chan error, 1)
+	go func() {
+		queued <- f.SchemaUpdate(t.Context(), fabric.CreateCollection(fabric.CollectionSpec{Name: "d", Type: fabric.DocumentCollection}, nil))
+	}()
+	for f.Admission.Check() == nil && len(queued) == 0 {
+		runtime.Gosched()
+	}
+	// The key is invalid, so only a refusal before the verb gives 503.
+	if a := w.call("POST", busy+"/document/c", `{"_key":"a/b"}`); a.status != 503 || a.header.Get("Retry-After") != "1" {
+		t.Errorf("a write gets %+v", a)
+	}
+	w.good(404, "GET", busy+"/document/c/k", "")
+	resume()
+	if err := <-queued; err != nil {
+		t.Fatal(err)
+	}
+	if a := w.call("POST", busy+"/document/c", `{}`); a.status/100 != 2 {
+		t.Errorf("a later write gets %+v", a)
+	}
+}
