@@ -10,6 +10,13 @@ const declinedPauseMs = 300_000
 const eligible = /^\/(document\/[^/]+(\/[^/]+)?|cursor(\/[^/]+)?|kv\/[^/]+\/(values?|value\/[^/]+)|restql\/(execute|fetch)\/[^/]+|functions\/[^/]+\/call|batch\/atomic)$/
 const publishes = /^\/streams\/[^/]+\/messages$/
 
+/** The fetch of Node.js is a wrapper of its library undici. */
+const nodeFetch = /internal\/deps\/undici|lazyUndici/
+const nativeFetch = /^function fetch\(\) \{\s*\[native code\]/
+
+/** It is undefined outside Node.js: edge runtimes imitate it, but forbid sharing a request among their events. */
+const afterReadyEvents = nodeFetch.test(String(globalThis.fetch)) ? (globalThis as { setImmediate?: (run: () => void) => void }).setImmediate : undefined
+
 export interface Outgoing {
   method: string
   headers: Record<string, string>
@@ -46,11 +53,11 @@ export class Multiplexer {
     return this.endpoints.get(base)
   }
 
-  /** A program that has replaced fetch expects to see every call there. The fetch of Node.js is a wrapper of its library undici. */
+  /** A program that has replaced fetch expects to see every call there. */
   private fetchIsBuiltIn(): boolean {
     if (this.inspected !== fetch) {
       this.inspected = fetch
-      this.builtIn = /^function fetch\(\) \{\s*\[native code\]|internal\/deps\/undici|lazyUndici/.test(Function.prototype.toString.call(fetch))
+      this.builtIn = nativeFetch.test(String(fetch)) || nodeFetch.test(String(fetch))
     }
     return this.builtIn
   }
@@ -99,8 +106,9 @@ export class Endpoint {
     const { Authorization: authorization, ...fields } = headers
     if (fields['Content-Type'] === 'application/json') delete fields['Content-Type']
     const payload = encodeRequest({ method, target: url.slice(this.base.length), ...fields }, body ?? '')
+    const defer = (this.active > 1 && afterReadyEvents) || queueMicrotask // independent callers wake in separate events
     return payload && new Promise((resolve, reject) => {
-      if (this.queue.push({ authorization, payload, chunks: [], signal, begun, resolve, reject }) === 1) queueMicrotask(() => { this.flush() })
+      if (this.queue.push({ authorization, payload, chunks: [], signal, begun, resolve, reject }) === 1) defer(() => { this.flush() })
     })
   }
 
@@ -155,7 +163,7 @@ export class Endpoint {
   }
 }
 
-const hasFrames = (response: Response): boolean => response.ok && response.headers.get('Content-Type') === mediaType && Boolean(response.body?.getReader)
+const hasFrames = (response: Response): boolean => response.ok && response.headers.get('Content-Type') === mediaType && typeof response.body?.getReader === 'function'
 
 /** Exchange holds the parts of one request, and aborts the request when only cancelled parts are left. */
 class Exchange {

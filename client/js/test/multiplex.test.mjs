@@ -24,12 +24,12 @@ function answerParts(body, response) {
 }
 
 async function start(t, options) {
-  const mock = { status: 200, posts: 0 }
+  const mock = { status: 200, posts: 0, closed: [] }
   const server = createServer(async (request, response) => {
     const body = await buffer(request)
     if (!request.url.endsWith('/batch')) return response.end('"alone"')
     mock.posts++
-    mock.closed = once(response, 'close')
+    mock.closed.push(once(response, 'close'))
     return mock.status === 200 ? answerParts(body, response) : response.writeHead(mock.status).end()
   }).listen(0, '127.0.0.1')
   t.after(() => server.close().closeAllConnections())
@@ -53,9 +53,11 @@ test('each part has its own outcome, and a slow one holds back no other', async 
   const slow = c.get('slow', { signal })
   assert.deepEqual(await Promise.all([pair(), c.get('refused'), c.remove('a', { signal }), c.remove('reset').catch((error) => error.inDoubt)]),
     [['pärt a', 'pärt b'], 'alone', 'alone', true])
+  const inOwnEvent = (key) => new Promise((resolve) => { setImmediate(() => resolve(c.get(key))) })
+  assert.deepEqual(await Promise.all(['a', 'b'].map(inOwnEvent)), ['pärt a', 'pärt b'])
   control.abort()
   await assert.rejects(slow, { name: 'AbortError' })
-  await mock.closed
+  await Promise.all(mock.closed)
   assert.deepEqual(await Promise.all([c.remove('a'), c.remove('lost').catch((error) => error.inDoubt)]), ['pärt a', true])
 })
 
