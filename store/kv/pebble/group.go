@@ -20,12 +20,6 @@ import (
 // write-ahead log is encrypted with a key that all groups share.
 type Groups func(key []byte) (group string, end []byte)
 
-// spans makes Pebble end a table at each boundary between groups.
-func (g Groups) spans(start []byte) (policy pebble.SpanPolicy, end []byte, err error) {
-	_, end = g(start)
-	return policy, end, nil
-}
-
 // ofTable returns the group of a newly written table, and fails while the table is incomplete. A table that spans several groups, because it was
 // written before they were separated, has none.
 func (g Groups) ofTable(content io.ReaderAt, size int64) (group string, err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/keyfilter"
 )
 
 // Open opens the store in a directory, and creates it if there is none. If the disk is too full to open an existing
@@ -119,6 +120,8 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 		}
 		d.encryption.covers = func(name string) bool { return IsFile(name) || o.Beside != nil && o.Beside(name) }
 	}
+	d.spaces = newBusySpaces(o.MemtableBytes)
+	d.filters = keyfilter.New(d, o.MemtableBytes/4)
 	d.guard = newGuard(d.Files(), dir, env.RealClock(), o.OnFatal)
 	return d
 }

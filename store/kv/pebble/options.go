@@ -133,18 +133,15 @@ func (o Options) engine(d *DB) *pebble.Options {
 	if o.Shared != nil {
 		e.Cache, e.FileCache = o.Shared.floor.cache, o.Shared.files
 	}
-	if d.groups != nil {
-		e.Experimental.SpanPolicyFunc = d.groups.spans
-	}
+	e.Experimental.SpanPolicyFunc = d.spaces.spans(d.groups)
 	for i := range e.Levels {
 		e.TargetFileSizes[i] = tableBytes << (i / 2)
 		e.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		e.Levels[i].FilterType = pebble.TableFilter
 		// Blocks of the index so large that a table seldom has two levels of them, each of which costs a reader.
 		e.Levels[i].BlockSize, e.Levels[i].IndexBlockSize = 8<<10, 512<<10
-		// The upper levels are small and soon rewritten: compressing them costs time and saves little room.
 		if i < len(e.Levels)-2 {
-			e.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
+			e.Levels[i].Compression = d.spaces.upperCompression
 		} else {
 			e.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 		}

@@ -42,8 +42,9 @@
 // # Memory
 //
 // A store takes about its memtable size, which grows on demand up to
-// Options.MemtableBytes and twice that while flushing, plus the cache. Stores
-// in one process should share the cache and the open files through NewShared.
+// Options.MemtableBytes and twice that while flushing, plus the cache and at most
+// a quarter of a memtable for key filters. Stores in one process should share the
+// cache and the open files through NewShared.
 package pebble
 
 import (
@@ -61,6 +62,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/keyfilter"
 	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
@@ -94,6 +96,10 @@ type DB struct {
 	poisoned atomic.Bool
 
 	batches, bytes, stalls atomic.Int64
+
+	spaces  *busySpaces
+	filters *keyfilter.Set
+	sorters sync.Pool // of *sorter
 
 	// readOnly is why the store takes no batches since it was opened, nil when
 	// it does.
@@ -193,12 +199,16 @@ func (d *DB) apply(b kv.Batch, o *pebble.WriteOptions) (*pebble.Batch, error) {
 	}
 	own.err = errApplied
 	d.batches.Add(1)
-	d.bytes.Add(int64(own.made().Len()))
+	written := d.bytes.Add(int64(own.made().Len()))
+	d.spaces.sample(own.b, written)
 	if own.b.Empty() {
 		// Without a record there would be no sync to wait for.
 		if err := own.b.LogData(nil, nil); err != nil {
 			return nil, err
 		}
+	}
+	if err := own.sort(); err != nil {
+		return nil, err
 	}
 	if err := d.commit(own.b, o); err != nil {
 		return nil, err
@@ -215,6 +225,8 @@ var errApplied = errors.New("batch was applied before; make a new one for each A
 // commit hands a batch to the library. Whatever goes wrong inside leaves its
 // commit pipeline blocked, so every failure is fatal.
 func (d *DB) commit(b *pebble.Batch, o *pebble.WriteOptions) (err error) {
+	d.filters.BeginWrite(operations(b))
+	defer d.filters.EndWrite()
 	if d.records.Enabled() {
 		write := d.records.BeginWrite(operations(b))
 		defer d.records.EndWrite(write)
@@ -361,6 +373,7 @@ func (d *DB) Close() error {
 	for d.active.Load() > 0 {
 		<-d.idle
 	}
+	d.filters.Close()
 	d.records.Close()
 	if d.shared != nil {
 		d.shared.floor.charge(d, 0)

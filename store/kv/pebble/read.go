@@ -18,8 +18,15 @@ func get(d *DB, r pebble.Reader, version recordcache.Version, key []byte) ([]byt
 	}
 	defer d.leave()
 	return d.records.Get(key, version, func() ([]byte, bool, error) {
+		current := r == d.db // the filters say nothing about snapshots
+		if current && d.filters.Absent(key) {
+			return nil, false, nil
+		}
 		v, closer, err := r.Get(key)
 		if errors.Is(err, pebble.ErrNotFound) {
+			if current {
+				d.filters.Missed(key)
+			}
 			return nil, false, nil
 		}
 		if err != nil {

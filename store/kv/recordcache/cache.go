@@ -9,7 +9,7 @@
 //   - A reader may use a value only if its version includes the write of that value. So a snapshot never sees a later one.
 //
 // The absence of a key is cached from its second lookup, so that the check of an insert adds nothing.
-// A write adds no keys. The bytes of a deleted or replaced value are overwritten at once.
+// A write adds only small inserted records, while there is room. The bytes of a deleted or replaced value are overwritten at once.
 //
 // # Memory
 //

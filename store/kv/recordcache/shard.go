@@ -14,6 +14,7 @@ const (
 	admitEvery = 8
 	// minSegmentRecords limits the size of a record. For a large one, the copy costs more than the search in the store.
 	minSegmentRecords = 4
+	maxInsertedBytes  = 256
 	stripes           = 256
 	absentSlots       = 1024
 )
@@ -76,7 +77,7 @@ func (s *shard) offer(k hashedKey, value []byte, found bool, reader Version) {
 		return
 	}
 	s.offers++
-	if full := s.bytes()+2*s.segmentBytes > s.budget; full && !sampled(k.hash, s.offers) {
+	if s.full() && !sampled(k.hash, s.offers) {
 		return
 	}
 	since := max(s.written[k.hash%stripes], s.rangeDeleted)
@@ -92,9 +93,13 @@ func sampled(hash, count uint64) bool { return ((hash^count)*goldenRatio>>32)%ad
 func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	alone := max(s.written[k.hash%stripes], s.rangeDeleted) <= visible
 	s.written[k.hash%stripes] = max(s.written[k.hash%stripes], write)
 	switch r := s.find(k); {
 	case r == nil:
+		if alone && s.admitsInsert(k, op) {
+			s.add(k, op.Value, true, write)
+		}
 	case op.Kind == kv.OpDelete || r.absent() || r.since() > visible: // only the store knows the order of two running writes
 		s.remove(r)
 	case recordSize(k.key, op.Value) <= r.size():
@@ -104,6 +109,18 @@ func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
 		s.add(k, op.Value, true, write)
 	}
 }
+
+// admitsInsert reports whether an operation sets a small record that was just found absent, and there is room without an eviction.
+// Such records are mostly key-values, and the next set of one has to read it.
+func (s *shard) admitsInsert(k hashedKey, op kv.Operation) bool {
+	if op.Kind != kv.OpSet || recordSize(k.key, op.Value) > maxInsertedBytes || s.full() || s.absent[k.hash%absentSlots] != uint16(k.hash>>16) {
+		return false
+	}
+	_, taken := s.index[k.hash]
+	return !taken
+}
+
+func (s *shard) full() bool { return s.bytes()+2*s.segmentBytes > s.budget }
 
 // add appends a record whose hash is not in the index, unless it is too large.
 func (s *shard) add(k hashedKey, value []byte, found bool, since Version) {
@@ -128,7 +145,7 @@ func (s *shard) add(k hashedKey, value []byte, found bool, since Version) {
 // addSegment makes room for a segment and its index entries, which take less than another one.
 func (s *shard) addSegment() {
 	var segment []byte
-	for len(s.segments) > 0 && s.bytes()+2*s.segmentBytes > s.budget {
+	for len(s.segments) > 0 && s.full() {
 		segment, s.segments[0] = s.segments[0], nil
 		s.segments = s.segments[1:]
 		s.first++

@@ -1,0 +1,171 @@
+// Package keyfilter answers lookups of absent keys from memory. Every insert with a given key makes such a lookup, which would
+// otherwise search all memtables and levels of the store.
+//
+// A key space gets a Bloom filter once its failed lookups have cost more than a scan of it. Writes add their keys before they become
+// visible, and the scan adds the older keys, so the filter never denies a key that the store has. It says nothing about snapshots,
+// which may have keys that were deleted before the scan.
+//
+// Keys are never removed. When the filters outgrow their budget, all are dropped, and the spaces that still need one get a new one.
+package keyfilter
+
+import (
+	"iter"
+	"maps"
+	"sync"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+const (
+	// minMisses is the number of failed lookups in a space after which a filter is considered, and considered again.
+	minMisses = 1024
+	// bytesPerMiss is how many stored bytes a scan may read for each failed lookup.
+	bytesPerMiss = 256
+	// counters is the number of spaces whose failed lookups are counted at a time.
+	counters = 64
+)
+
+// Source is the store whose keys are filtered.
+type Source interface {
+	kv.Sizer
+	Scan(lower, upper []byte) (kv.Iterator, error)
+}
+
+// Set holds the filters of one store. It is safe for concurrent use.
+type Set struct {
+	source   Source
+	budget   int64
+	current  atomic.Pointer[generation]
+	closed   atomic.Bool
+	building sync.Mutex   // held by the one build that may run, and from Close on
+	writes   sync.RWMutex // shared by running writes, so that a new filter can wait for those that do not know it
+
+	mu     sync.Mutex
+	misses [counters]missCount
+}
+
+// generation is an immutable list of filters.
+type generation struct {
+	filters map[Space]*filter
+	bytes   *atomic.Int64
+}
+
+type missCount struct {
+	space Space
+	count int64
+}
+
+// New returns a set whose filters take about budget bytes at most.
+func New(source Source, budget int64) *Set {
+	s := &Set{source: source, budget: budget}
+	s.dropAll()
+	return s
+}
+
+// Close ends a running scan, and returns when its iterator is closed. It is called once.
+func (s *Set) Close() {
+	s.closed.Store(true)
+	s.building.Lock()
+}
+
+func (s *Set) dropAll() { s.current.Store(&generation{map[Space]*filter{}, new(atomic.Int64)}) }
+
+// Absent is true only if the store does not have the key.
+func (s *Set) Absent(key []byte) bool {
+	f := s.current.Load().of(key)
+	return f != nil && f.complete.Load() && !f.mayContain(key)
+}
+
+func (g *generation) of(key []byte) *filter {
+	if len(key) < SpaceBytes {
+		return nil
+	}
+	return g.filters[Space(key)]
+}
+
+// BeginWrite adds the keys of a batch. The store calls it before the batch becomes visible, and EndWrite afterwards.
+func (s *Set) BeginWrite(batch iter.Seq[kv.Operation]) {
+	s.writes.RLock()
+	g := s.current.Load()
+	if len(g.filters) == 0 {
+		return
+	}
+	for op := range batch {
+		if f := g.of(op.Key); f != nil && op.Kind == kv.OpSet && !s.add(g, f, op.Key) {
+			return
+		}
+	}
+}
+
+// EndWrite follows each BeginWrite.
+func (s *Set) EndWrite() { s.writes.RUnlock() }
+
+// add returns false if it has dropped the filters.
+func (s *Set) add(g *generation, f *filter, key []byte) bool {
+	added := f.add(key, func(bytes int64) bool { return g.bytes.Add(bytes) <= s.budget })
+	if !added {
+		s.dropAll()
+	}
+	return added
+}
+
+// Missed records that the store was searched for a key in vain. It may start to build a filter in the background.
+func (s *Set) Missed(key []byte) {
+	if len(key) < SpaceBytes || s.current.Load().of(key) != nil {
+		return
+	}
+	space := Space(key)
+	misses := s.count(space, 1)
+	if misses == 0 || misses%minMisses != 0 || !s.building.TryLock() {
+		return
+	}
+	go func() {
+		defer s.building.Unlock()
+		if size, err := s.source.Size(space[:], space.End()); err == nil && size <= misses*bytesPerMiss {
+			s.build(space)
+			s.count(space, -misses)
+		}
+	}()
+}
+
+// count changes the number of failed lookups of a space, and returns it. Of the spaces that share a counter, the most frequent keeps it.
+func (s *Set) count(space Space, delta int64) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := &s.misses[hashOf(space[:])%counters]
+	if c.space != space && c.count > 0 {
+		c.count--
+		return 0
+	}
+	c.space, c.count = space, max(c.count+delta, 0)
+	return c.count
+}
+
+func (s *Set) build(space Space) {
+	f := new(filter)
+	s.writes.Lock()
+	g := *s.current.Load()
+	g.filters = maps.Clone(g.filters)
+	g.filters[space] = f
+	s.current.Store(&g)
+	s.writes.Unlock()
+	if g.bytes.Add(minFilterBytes) > s.budget || !s.scan(&g, space) || s.current.Load() != &g {
+		s.dropAll()
+		return
+	}
+	f.complete.Store(true)
+}
+
+// scan reports whether it has added all stored keys of a space. After a failure, lookups go on searching the store.
+func (s *Set) scan(g *generation, space Space) bool {
+	it, err := s.source.Scan(space[:], space.End())
+	if err != nil {
+		return false
+	}
+	f, whole := g.filters[space], true
+	for whole && it.Next() {
+		whole = !s.closed.Load() && s.add(g, f, it.Key())
+	}
+	return it.Close() == nil && whole
+}

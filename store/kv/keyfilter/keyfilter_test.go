@@ -1,0 +1,134 @@
+package keyfilter
+
+import (
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// source has the keys below a number.
+type source struct {
+	keys       int
+	size       int64
+	duringScan func() error
+}
+
+func key(i int) []byte { return fmt.Append(nil, "one space:", i) }
+
+func (s *source) Size(_, _ []byte) (int64, error) { return s.size, nil }
+
+func (s *source) Scan(_, _ []byte) (kv.Iterator, error) {
+	it := &iterator{left: s.keys}
+	if s.duringScan != nil {
+		it.err = s.duringScan()
+	}
+	return it, nil
+}
+
+type iterator struct {
+	kv.Iterator
+	left int
+	err  error
+}
+
+func (i *iterator) Next() bool   { i.left--; return i.left >= 0 && i.err == nil }
+func (i *iterator) Key() []byte  { return key(i.left) }
+func (i *iterator) Close() error { return i.err }
+
+func (s *source) insert(set *Set) {
+	set.BeginWrite(slices.Values([]kv.Operation{{Key: key(s.keys)}}))
+	s.keys++
+	set.EndWrite()
+}
+
+func (s *source) check(t *testing.T, set *Set, filtered bool) {
+	t.Helper()
+	for i := range s.keys {
+		if set.Absent(key(i)) {
+			t.Fatalf("key %d of %d is denied", i, s.keys)
+		}
+	}
+	denied := 0
+	for i := range 1000 {
+		if set.Absent(key(s.keys + i)) {
+			denied++
+		}
+	}
+	if filtered != (denied > 950) || set.Absent([]byte("another space")) || set.Absent([]byte("one")) {
+		t.Fatalf("%d of 1000 absent keys are denied, or one of another space", denied)
+	}
+}
+
+func TestFilterHasKeysFromBeforeDuringAndAfterItsScan(t *testing.T) {
+	t.Parallel()
+	s := &source{keys: 100}
+	set := New(s, 1<<20)
+	s.duringScan = func() error {
+		s.insert(set)
+		s.check(t, set, false)
+		return nil
+	}
+	set.build(Space(key(0)))
+	for range 2 * firstWords * keysPerWord {
+		s.insert(set)
+	}
+	s.check(t, set, true)
+}
+
+func TestScanWaitsForRunningWrites(t *testing.T) {
+	t.Parallel()
+	s, built := new(source), make(chan struct{})
+	set := New(s, 1<<20)
+	set.BeginWrite(slices.Values([]kv.Operation{{Key: key(0)}}))
+	go func() {
+		defer close(built)
+		set.build(Space(key(0)))
+	}()
+	for !set.Absent(key(0)) && set.writes.TryRLock() {
+		set.writes.RUnlock()
+		runtime.Gosched()
+	}
+	s.keys++
+	set.EndWrite()
+	<-built
+	s.check(t, set, true)
+}
+
+func TestIncompleteFilterIsDropped(t *testing.T) {
+	t.Parallel()
+	const fit, budget = firstWords * keysPerWord, 16 * firstWords
+	for name, s := range map[string]*source{
+		"the scan fails":        {keys: 10, duringScan: func() error { return io.ErrUnexpectedEOF }},
+		"the scan has no room":  {keys: fit + 1000},
+		"a write finds no room": {keys: fit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			set := New(s, budget)
+			set.build(Space(key(0)))
+			for range 1000 {
+				s.insert(set)
+			}
+			s.check(t, set, false)
+		})
+	}
+}
+
+func TestFailedLookupsPayForTheScan(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &source{keys: 10, size: 2 * minMisses * bytesPerMiss}
+		set := New(s, 1<<20)
+		for _, filtered := range []bool{false, true} {
+			for range minMisses {
+				set.Missed(key(-1))
+			}
+			synctest.Wait()
+			s.check(t, set, filtered)
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package pebble
+
+import (
+	"bytes"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/selvedge-db/selvedge/store/kv/keyfilter"
+)
+
+const (
+	// sampleBytes is the number of written bytes that one sample stands for.
+	sampleBytes = 64 << 10
+	// A space is busy if it fills minBusyBytes of a memtable, and one of maxBusySpaces parts. Others would make too many small tables.
+	minBusyBytes  = 3 << 20
+	maxBusySpaces = 24
+)
+
+// busySpaces gives tables of their own to the key spaces that receive most of the writes.
+//
+// Logs and generated keys grow at their ends. A table with the new keys of two such spaces spans all old keys of the second, so its
+// compaction would rewrite them, and lookups of them would search it. A table of one space overlaps nothing.
+type busySpaces struct {
+	window int // the number of samples in a memtable
+
+	mu      sync.Mutex
+	samples []keyfilter.Space // the oldest first
+	counts  map[keyfilter.Space]int
+}
+
+func newBusySpaces(memtableBytes int64) *busySpaces {
+	return &busySpaces{window: int(memtableBytes / sampleBytes), counts: map[keyfilter.Space]int{}}
+}
+
+// sample records the keys of a batch that lie at multiples of sampleBytes. Written counts the bytes of all batches, this one included.
+func (s *busySpaces) sample(b *pebble.Batch, written int64) {
+	next := ((written-int64(b.Len()))/sampleBytes + 1) * sampleBytes
+	for rest := b.Reader(); next <= written; {
+		_, key, _, ok, _ := rest.Next() // the library reports a malformed batch when it is applied
+		if !ok {
+			return
+		}
+		for ; next <= written-int64(len(rest)); next += sampleBytes {
+			s.add(key)
+		}
+	}
+}
+
+func (s *busySpaces) add(key []byte) {
+	var newest keyfilter.Space
+	copy(newest[:], key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.samples = append(s.samples, newest)
+	s.counts[newest]++
+	if len(s.samples) <= s.window {
+		return
+	}
+	oldest := s.samples[0]
+	s.samples = s.samples[1:]
+	if s.counts[oldest]--; s.counts[oldest] == 0 {
+		delete(s.counts, oldest)
+	}
+}
+
+// boundary returns the first start or end of a busy space after key, or else limit. A nil limit is past the last key.
+func (s *busySpaces) boundary(key, limit []byte) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, count := range s.counts {
+		if count < max(minBusyBytes/sampleBytes, s.window/maxBusySpaces) {
+			continue
+		}
+		for _, bound := range [...][]byte{name[:], name.End()} {
+			if bytes.Compare(bound, key) > 0 && (limit == nil || bytes.Compare(bound, limit) < 0) {
+				limit = bound
+			}
+		}
+	}
+	return limit
+}
+
+// upperCompression chooses the compression of a new table in the upper levels. Those are usually small and soon rewritten, so
+// compressing them saves little room. But a table of a busy space may never be rewritten.
+func (s *busySpaces) upperCompression() *sstable.CompressionProfile {
+	if s.boundary(nil, nil) == nil {
+		return sstable.NoCompression
+	}
+	return sstable.SnappyCompression
+}
+
+// spans makes Pebble end a table at each boundary of a busy space or of a group. Groups may be nil.
+func (s *busySpaces) spans(groups Groups) pebble.SpanPolicyFunc {
+	return func(start []byte) (policy pebble.SpanPolicy, end []byte, err error) {
+		if groups != nil {
+			_, end = groups(start)
+		}
+		return policy, s.boundary(start, end), nil
+	}
+}
