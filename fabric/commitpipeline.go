@@ -38,9 +38,9 @@ type commitPipeline struct {
 	follower *follower
 
 	core       atomic.Pointer[Core]
-	sequencing sync.Mutex // held while a group is open; guards the core's sequencing side, closed and distrust
-	closed     bool       // no further group is opened
-	distrust   error      // why the wall clock must not stamp the open group; nil if it may
+	sequencing sequencingLock // held while a group is open; guards the core's sequencing side, closed and distrust
+	closed     bool           // no further group is opened
+	distrust   error          // why the wall clock must not stamp the open group; nil if it may
 
 	queue      requestQueue
 	admission  *Admission
@@ -319,7 +319,7 @@ func (r *request) inOrder(core *Core, wall int64) (clock.Stamp, error) {
 
 // seal ends the open group and passes it on to persist. It answers requests that need not wait for the disk.
 func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
-	g, err := core.Seal(wall)
+	g, err := core.sealWith(wall, p.sequencing.apply)
 	if err != nil {
 		p.fail(err)
 	}
@@ -386,8 +386,8 @@ func (p *commitPipeline) makeDurable(core *Core, g *Group) error {
 		return err
 	}
 	p.arrivals.add(g, p.wall()) // counted first, so that a reader who sees the group also sees the count
-	p.sequencing.Lock()
-	defer p.sequencing.Unlock()
+	p.sequencing.inner.Lock()
+	defer p.sequencing.inner.Unlock()
 	core.Durable(g)
 	core.observers.wake(&g.Record, core.state.Load().schema)
 	return nil

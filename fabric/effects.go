@@ -26,7 +26,7 @@ func corrupt(key []byte, cause error) error {
 // effects adds to a commit what one document's change does in the store: the record, its indexes, its expiry,
 // the count, and a note for folding when the record gains metadata.
 func (c *Core) effects(p *sequencer.Prepared, d *writing, stamps []int, wallMs int64) error {
-	p.Puts = append(p.Puts, sequencer.Put{Key: d.dkey, Value: d.record, Stamps: stamps, Guard: guard(d.dkey)})
+	p.Puts = append(slices.Grow(p.Puts, 1+len(d.collection.Indexes)), sequencer.Put{Key: d.dkey, Value: d.record, Stamps: stamps, Guard: guard(d.dkey)})
 	if !codec.RecordQuiet(d.record) && (d.old == nil || codec.RecordSettled(d.old)) {
 		p.Puts = append(p.Puts, sequencer.Put{Key: c.keys.Fold(clock.TimeOf(wallMs), d.collection.Number, d.key)})
 	}
@@ -86,7 +86,10 @@ func (c *Core) indexEffects(p *sequencer.Prepared, d *writing, x *schema.Index) 
 	if x.Unique && !x.Ready && d.exists {
 		older = index.OlderEntries(x, d.value, d.key)
 	}
-	in, before := entrySet(now), entrySet(was)
+	in, before := noEntry, noEntry
+	if len(was) > 0 {
+		in, before = entrySet(now), entrySet(was)
+	}
 	for _, entry := range was {
 		if !in(entry) {
 			key := append(c.keys.IndexSpace(nil, x.Number), entry...)
@@ -110,6 +113,8 @@ func (c *Core) indexEffects(p *sequencer.Prepared, d *writing, x *schema.Index) 
 		p.Puts = append(p.Puts, put)
 	}
 }
+
+func noEntry([]byte) bool { return false }
 
 // fewEntries is up to where comparing all is faster than a table.
 const fewEntries = 16

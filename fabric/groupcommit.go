@@ -14,11 +14,13 @@ type groupCommitDelay struct {
 	unanswered atomic.Int64  // requests that wait for their group to be durable
 	began      time.Duration // monotonic start of the last group
 	napper     env.Napper
-	busy       int // decaying maximum of concurrent requests
+	busy       int  // decaying maximum of concurrent requests
+	filledFast bool // the last group was full within one step, so a whole step could leave the processors idle
 }
 
 const (
 	groupDelayStep     = 400 * time.Microsecond
+	shortDelayStep     = 100 * time.Microsecond
 	maxGroupDelaySteps = 2  // counted from the start of the last group
 	minDelayCallers    = 6  // fewer callers are never delayed
 	fullGroup          = 16 // transactions that are worth a sync of their own
@@ -27,12 +29,17 @@ const (
 // wait returns when the next group should begin. Only the sequencing goroutine calls it.
 func (g *groupCommitDelay) wait(q *requestQueue, monotonic func() time.Duration) {
 	g.busy -= (g.busy + 31) / 32
-	for range maxGroupDelaySteps {
+	if g.filledFast && !g.enough(q.len(), monotonic()-g.began) {
+		g.napper.Nap(shortDelayStep)
+	}
+	naps := 0
+	for ; naps < maxGroupDelaySteps; naps++ {
 		if g.enough(q.len(), monotonic()-g.began) {
 			break
 		}
 		g.napper.Nap(groupDelayStep)
 	}
+	g.filledFast = naps <= 1 && q.len() >= fullGroup
 	g.busy = max(g.busy, q.len()+int(g.unanswered.Load()))
 	g.began = monotonic()
 }

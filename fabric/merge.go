@@ -230,13 +230,16 @@ func (m *merging) document(ch *codec.Change) error {
 		m.dropped(ch, m.entry.Stamp)
 		return nil
 	}
-	d := &writing{collection: collection, key: ch.Key, dkey: c.keys.Document(nil, collection.Number, ch.Key)}
+	d := &writing{collection: collection, key: ch.Key, dkey: c.keys.Document(make([]byte, 0, 10+len(ch.Key)), collection.Number, ch.Key)}
 	old, err := c.current(d.dkey)
 	if err != nil {
 		return err
 	}
 	if err := d.before(old); err != nil {
 		return err
+	}
+	if m.insertsWhole(d, ch.Ops) {
+		return m.insertWhole(d, ch.Ops[0].Value)
 	}
 	doc := m.merged(d.dkey)
 	if doc == nil {

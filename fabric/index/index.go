@@ -98,7 +98,8 @@ type appendValue func(dst []byte, v value.Value) []byte
 
 // valuesOf lists the entries of an index that has the values of fields.
 func valuesOf(x *schema.Index, doc value.Value, key string, appendKey appendValue) [][]byte {
-	tuples := [][]byte{nil}
+	const usualValueBytes = 24
+	tuples := [][]byte{make([]byte, 0, usualValueBytes*len(x.Fields)+len(key))}
 	for _, field := range x.Fields {
 		values := fieldValues(field, doc, x.Deduplicate)
 		if x.Sparse {

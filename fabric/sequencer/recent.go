@@ -24,7 +24,11 @@ func (r *recent) turn(number uint64) {
 		return
 	}
 	r.floor, r.turned = r.turned, number
-	r.old, r.young = r.young, make(map[uint64]uint64, r.limit)
+	if len(r.old) > 2*r.limit {
+		r.old = make(map[uint64]uint64, r.limit) // a large transaction must not keep its memory
+	}
+	clear(r.old)
+	r.old, r.young = r.young, r.old
 }
 
 // since says whether the key may have been written by a commit after the given one.
@@ -35,5 +39,5 @@ func (r *recent) since(hash, number uint64) bool {
 	if n, ok := r.young[hash]; ok {
 		return n > number
 	}
-	return r.old[hash] > number
+	return number < r.turned && r.old[hash] > number
 }

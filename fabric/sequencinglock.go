@@ -1,0 +1,28 @@
+package fabric
+
+import (
+	"sync"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// sequencingLock guards the sequencing side of a core. Core.Durable needs only the inner lock, which is free while the store applies
+// a group. That is the longest step of a group, and the callers of the previous one get their answers during it.
+type sequencingLock struct{ outer, inner sync.Mutex }
+
+func (l *sequencingLock) Lock() {
+	l.outer.Lock()
+	l.inner.Lock()
+}
+
+func (l *sequencingLock) Unlock() {
+	l.inner.Unlock()
+	l.outer.Unlock()
+}
+
+// apply applies a sealed batch for the holder of the lock.
+func (l *sequencingLock) apply(db kv.DB, b kv.Batch) (kv.Pending, error) {
+	l.inner.Unlock()
+	defer l.inner.Lock()
+	return db.Apply(b)
+}
