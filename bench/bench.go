@@ -81,6 +81,7 @@ func Workloads() []Workload {
 	return append([]Workload{
 		{"insert", "durable inserts of 600-byte documents with one index, in process", "--duration 30s --writers 64", insertInProcess},
 		{"kv-set", "durable key-value sets of 100-byte values, in process", "--duration 30s --writers 64", setInProcess},
+		{"apply", "processor time of applying the inserts of another location, against that of committing them", "--duration 30s --writers 64", applyRemote},
 		{"read", "point reads of hot documents, in process", "--documents 100000 --writers 16", readInProcess},
 		{"queries", "queries over documents, and over flights", "--documents 1000000 --flights openflights", queries},
 		{"points", "durable batches of 1,000 points of time series, in process", "--duration 30s", pointsIn},

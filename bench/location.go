@@ -26,7 +26,7 @@ type location struct {
 }
 
 // startLocation starts a location of its own on the folder of the options.
-func startLocation(o Options) (*location, error) { return startCached(o, 0) }
+func startLocation(o Options) (*location, error) { return startWith(o, func(*node.Config) {}) }
 
 // atLocation returns a workload that starts one location, measures it and closes it.
 func atLocation(measure func(*location, Options) (Result, error), changes ...func(*node.Config)) func(Options) (Result, error) {
@@ -42,15 +42,6 @@ func atLocation(measure func(*location, Options) (Result, error), changes ...fun
 		r, err := measure(l, o)
 		return r, errors.Join(err, l.close())
 	}
-}
-
-// startCached starts one with so much memory for what was read, 0 for the default.
-func startCached(o Options, cache int64) (*location, error) {
-	return startWith(o, func(cfg *node.Config) {
-		if cache > 0 {
-			cfg.Limits.Cache = cache
-		}
-	})
 }
 
 // startWith starts one whose configuration is changed.

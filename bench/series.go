@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -22,7 +23,7 @@ const (
 
 // startSeries starts a location with an empty time series that keeps hours.
 func startSeries(o Options) (*location, error) {
-	l, err := startCached(o, queryCache)
+	l, err := startWith(o, func(cfg *node.Config) { cfg.Limits.Cache = queryCache })
 	if err != nil {
 		return nil, err
 	}
