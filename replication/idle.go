@@ -1,8 +1,7 @@
 package replication
 
 import (
-	"slices"
-
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
@@ -16,51 +15,48 @@ const (
 	freshnessWindow    = 600_000 // for which a read with bounded staleness keeps the heartbeats going, so that the next one need not ask
 )
 
-// idleFlags is what the last heartbeats between this location and a peer said in Heartbeat.Idle.
-type idleFlags struct {
-	sent, received bool
+// suspension is the agreement with one peer to do without heartbeats.
+type suspension struct {
+	wanted         bool  // this location expects nothing from the peer, and has nothing for it
+	sent, received bool  // Heartbeat.Idle of the last heartbeat in each direction
 	graceUntil     int64 // until then the peer may still rely on the last flag that was set
 }
 
-// needsNoHeartbeats reports whether this location expects nothing from a peer, and has nothing for it.
-func needsNoHeartbeats(m *Machine, p *peer) bool {
-	if !m.cfg.SuspendIdle || !m.progress.Quiet || sparse(m) || p.feature < feature.IdleHeartbeats {
-		return false
+// considerSuspension takes whether the fabric is idle at this location, and its vector.
+func (p *peer) considerSuspension(idle bool, own clock.Vector) {
+	p.idle.wanted = idle && p.ready && p.feature >= feature.IdleHeartbeats && p.heard.vector.Equal(own)
+}
+
+func (s *suspension) agreed() bool { return s.wanted && s.sent && s.received }
+
+// announce returns Heartbeat.Idle. A location that misses a member needs its claims from the others.
+func (s *suspension) announce(now int64, hearsAll bool) bool {
+	if s.sent = s.wanted && hearsAll; s.sent {
+		s.graceUntil = now + idleReportInterval + deafAfter
 	}
-	waits := len(m.wants.list) > 0 || m.now.Mono < m.wants.freshUntil
-	changesMembers := m.joining() || m.sink.active || m.progress.Founders != nil || len(m.evict.leaving) > 0
-	return !waits && !changesMembers && p.heard.vector.Equal(m.progress.Vector)
+	return s.sent
 }
 
-// suspended reports whether both sides have agreed to do without heartbeats, and this one still can.
-func suspended(m *Machine, p *peer) bool {
-	return p.ready && p.idle.sent && p.idle.received && needsNoHeartbeats(m, p)
-}
-
-func allSuspended(m *Machine) bool {
-	return !slices.ContainsFunc(m.peers, func(p *peer) bool { return p.up && !suspended(m, p) }) &&
-		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.up })
-}
-
-// announceIdle returns Heartbeat.Idle for a peer. A location that misses a member needs its claims from the others.
-func announceIdle(m *Machine, p *peer, hearsAll bool) bool {
-	if p.idle.sent = hearsAll && needsNoHeartbeats(m, p); p.idle.sent {
-		p.idle.graceUntil = m.now.Mono + idleReportInterval + deafAfter
+// allowedSilence returns after how long a member counts as unheard. The peer is nil if there is no session with it.
+func allowedSilence(p *peer, now int64) int64 {
+	if p != nil && p.idle.received && now < p.idle.graceUntil {
+		return idleReportInterval + deafAfter
 	}
-	return p.idle.sent
+	return deafAfter
+}
+
+// allSuspended reports whether there are links, and none has heartbeats.
+func allSuspended(peers []*peer) (linked bool) {
+	for _, p := range peers {
+		if p.up && !p.idle.agreed() {
+			return false
+		}
+		linked = linked || p.up
+	}
+	return linked
 }
 
 // nextIdleReport returns the same moments for all fabrics of a location, so that their reports share packets and wakeups.
 func nextIdleReport(last int64) int64 {
 	return last + idleReportInterval - (last+idleReportInterval-idleReportDelay)%idleReportInterval
-}
-
-// overdue reports whether a member has been silent for longer than agreed.
-func overdue(m *Machine, o *origin) bool {
-	silent := m.now.Mono - o.said.at
-	if silent < deafAfter {
-		return false
-	}
-	p := m.session(o.id)
-	return p == nil || !p.idle.received || m.now.Mono >= p.idle.graceUntil || silent >= idleReportInterval+deafAfter
 }

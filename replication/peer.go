@@ -38,7 +38,7 @@ type peer struct {
 	follows    followList
 	beats      beats
 	deaf       unheardMembers
-	idle       idleFlags
+	idle       suspension
 }
 
 // hellos is how far the greeting is.
@@ -70,7 +70,7 @@ type heard struct {
 // open begins a session.
 func (p *peer) open(now int64) {
 	p.up, p.ready, p.hellos.greeted, p.refused = true, false, false, 0
-	p.deaf, p.idle, p.hellos.ignored = unheardMembers{}, idleFlags{}, 0
+	p.deaf, p.idle, p.hellos.ignored = unheardMembers{}, suspension{}, 0
 	p.heard.mono, p.hellos.at, p.opened, p.deafAt = -1, now, now, now-beatIdle
 	p.in, p.passed, p.eager = incoming{session: p.in.session + 1}, nil, eagerState{asking: true}
 	p.lastAt, p.follows.confirmed, p.follows.at, p.beats = now, 0, 0, beats{within: beatIdle, promised: beatIdle}

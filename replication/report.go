@@ -165,7 +165,7 @@ func (m *Machine) deaf() []clock.Origin {
 	const most = 256
 	var out []clock.Origin
 	for _, o := range m.origins {
-		if counted(o) && o.id != m.cfg.Self && (overdue(m, o) || disconnected(m, o)) && len(out) < most {
+		if counted(o) && o.id != m.cfg.Self && (m.now.Mono-o.said.at >= allowedSilence(m.session(o.id), m.now.Mono) || disconnected(m, o)) && len(out) < most {
 			out = append(out, o.id)
 		}
 	}
@@ -280,7 +280,11 @@ func (m *Machine) beat() {
 	}
 	var deaf []clock.Origin
 	together := sparse(m) && slices.ContainsFunc(m.peers, func(p *peer) bool { return p.ready && m.now.Mono >= m.beatDue(p) })
+	waits := len(m.wants.list) > 0 || m.now.Mono < m.wants.freshUntil
+	changesMembers := m.joining() || m.sink.active || m.progress.Founders != nil || len(m.evict.leaving) > 0
+	idle := m.cfg.SuspendIdle && m.progress.Quiet && !sparse(m) && !waits && !changesMembers
 	for _, p := range m.peers {
+		p.considerSuspension(idle, m.progress.Vector)
 		if p.up && !p.hellos.greeted && p.refused == 0 && m.now.Mono-p.hellos.at >= helloEvery {
 			m.hello(p)
 		}
@@ -349,7 +353,7 @@ func (m *Machine) beatDue(p *peer) int64 {
 		return nextBeat(m, p)
 	case changed:
 		return p.beatAt + max(beatBusy, int64(len(m.peers))*beatShare)
-	case suspended(m, p):
+	case p.idle.agreed():
 		return nextIdleReport(p.beatAt)
 	}
 	return p.beatAt + beatIdle
@@ -357,7 +361,7 @@ func (m *Machine) beatDue(p *peer) int64 {
 
 func (m *Machine) heartbeat(p *peer, deaf []clock.Origin) {
 	p.beatAt, p.beatVer = m.now.Mono, m.assess.version
-	idle := announceIdle(m, p, len(deaf) == 0)
+	idle := p.idle.announce(m.now.Mono, len(deaf) == 0)
 	if m.now.Mono-p.deafAt < beatIdle {
 		deaf = nil // all others are asked, too, each at its own time
 	} else if len(deaf) > 0 {
@@ -416,7 +420,7 @@ func (m *Machine) NextWake() int64 {
 		return m.sleep
 	}
 	next := m.now.Mono + idleBeatInterval(m)
-	if rests(m) || allSuspended(m) {
+	if rests(m) || allSuspended(m.peers) {
 		next = math.MaxInt64
 	}
 	if m.assess.dirty {

@@ -174,7 +174,7 @@ func (o *origin) queued() (entries, bytes int) {
 
 func (m *Machine) peerStatus(p *peer) PeerStatus {
 	s := PeerStatus{
-		Name: p.name, Origin: p.origin, Connected: p.ready, Refused: p.refused, Joining: p.joining, Idle: suspended(m, p),
+		Name: p.name, Origin: p.origin, Connected: p.ready, Refused: p.refused, Joining: p.joining, Idle: p.idle.agreed(),
 		RTT: p.heard.rtt, Offset: p.heard.offset, Unsure: p.heard.unconfirmed, Silent: -1, InFlight: p.out.inFlight(),
 	}
 	if p.heard.at != 0 {

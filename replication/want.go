@@ -70,6 +70,9 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 	}
 	if w.Fresh && !w.Now {
 		m.wants.freshUntil = m.now.Mono + freshnessWindow
+		for _, p := range m.peers {
+			p.idle.wanted = false
+		}
 	}
 	// The clock has millisecond resolution, so a heartbeat with the current time may predate this call.
 	pending := pendingWant{id: id, after: now.Mono + 1, Want: w}
