@@ -63,7 +63,7 @@ func (v Value) At(p Path) (Value, bool) {
 // With returns the object with the member set. A value that is not an object
 // counts as an empty one.
 func (v Value) With(name string, member Value) Value {
-	name = strings.ToValidUTF8(name, "\uFFFD")
+	name = validUTF8(name)
 	members := v.Members()
 	i, found := find(members, name)
 	if found {

@@ -335,20 +335,17 @@ func shortened(s string) string {
 func (p *parser) string() (string, bool) {
 	start := p.pos + 1
 	text := p.text
-	for i := start; i < len(text); i++ {
-		c := text[i]
-		if c == '"' {
-			p.pos = i + 1
-			return text[start:i], true
-		}
-		if c == '\\' {
-			return p.escaped(start, i)
-		}
-		if c < ' ' {
-			return "", p.fail(i, "a control character in a string must be escaped")
-		}
+	switch i := nextSpecial(text, start); {
+	case i == len(text):
+		return "", p.fail(i, "the end of a string is missing")
+	case text[i] == '"':
+		p.pos = i + 1
+		return text[start:i], true
+	case text[i] == '\\':
+		return p.escaped(start, i)
+	default:
+		return "", p.fail(i, "a control character in a string must be escaped")
 	}
-	return "", p.fail(len(text), "the end of a string is missing")
 }
 
 // escaped reads on from the first backslash of a string.
@@ -358,9 +355,7 @@ func (p *parser) escaped(start, at int) (string, bool) {
 	out = append(out, text[start:at]...)
 	for i := at; i < len(text); {
 		run := i
-		for i < len(text) && text[i] != '"' && text[i] != '\\' && text[i] >= ' ' {
-			i++
-		}
+		i = nextSpecial(text, i)
 		out = append(out, text[run:i]...)
 		if i >= len(text) {
 			break

@@ -42,14 +42,10 @@ func AppendJSON(dst []byte, v Value) []byte {
 func AppendQuoted(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	done := 0
-	for i := range len(s) {
-		c := s[i]
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
+	for i := nextSpecial(s, 0); i < len(s); i = nextSpecial(s, done) {
 		dst = append(dst, s[done:i]...)
 		done = i + 1
-		dst = appendEscape(dst, c)
+		dst = appendEscape(dst, s[i])
 	}
 	dst = append(dst, s[done:]...)
 	return append(dst, '"')

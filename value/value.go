@@ -78,7 +78,7 @@ func Bool(b bool) Value {
 
 // String returns a string. Bytes that are not UTF-8 become U+FFFD.
 func String(s string) Value {
-	return Value{kind: KindString, text: strings.ToValidUTF8(s, "\uFFFD")}
+	return Value{kind: KindString, text: validUTF8(s)}
 }
 
 // Int returns a whole number.
@@ -126,7 +126,7 @@ func arrayOf(items []Value) Value {
 func Object(members ...Member) Value {
 	own := slices.Clone(members)
 	for i := range own {
-		own[i].Name = strings.ToValidUTF8(own[i].Name, "\uFFFD")
+		own[i].Name = validUTF8(own[i].Name)
 	}
 	slices.SortStableFunc(own, compareNames)
 	kept := 0
