@@ -126,6 +126,7 @@ type Access struct {
 	done   chan struct{}
 
 	unobserve func()
+	verified  verifiedTokens
 
 	// NotifyChange ends the contexts of UntilChange, for a change of credentials outside the system fabric. It never blocks.
 	NotifyChange func()

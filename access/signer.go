@@ -60,8 +60,8 @@ func (s signer) claims(id Identity, issuer string, end time.Time) (claims, error
 		Issuer: issuer, IssuedAt: jwt.NewNumericDate(s.now()), ExpiresAt: jwt.NewNumericDate(end)}}, err
 }
 
-// bearer verifies a bearer credential, which is a token or a ticket for a fabric.
-func (s signer) bearer(text string) (*claims, error) {
+// parseBearer is bearer without the cache.
+func (s signer) parseBearer(text string) (*claims, error) {
 	var c claims
 	if err := s.parse(text, "", time.Minute, &c); err != nil {
 		return nil, err

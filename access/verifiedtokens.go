@@ -1,0 +1,35 @@
+package access
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"sync/atomic"
+)
+
+// maxCachedToken is the length of the longest token whose claims are cached. It bounds the memory of the cache.
+const maxCachedToken = 2 << 10
+
+// verifiedTokens is a direct-mapped cache of the claims of tokens with a valid signature. It saves only decoding and verification:
+// revocations are checked for every request, by signer.current.
+type verifiedTokens [4096]atomic.Pointer[verifiedToken]
+
+type verifiedToken struct {
+	sum    [sha256.Size]byte // of the token, which is a credential and is not kept
+	secret []byte
+	claims *claims
+}
+
+// bearer verifies a bearer credential, which is a token or a ticket for a fabric. The claims are shared and must not be changed.
+func (s signer) bearer(text string) (*claims, error) {
+	sum := sha256.Sum256([]byte(text))
+	slot := &s.access.verified[int(binary.LittleEndian.Uint16(sum[:]))%len(s.access.verified)]
+	if v := slot.Load(); v != nil && v.sum == sum && hmac.Equal(v.secret, s.secret) && s.now().Before(v.claims.ExpiresAt.Time) {
+		return v.claims, nil
+	}
+	c, err := s.parseBearer(text)
+	if err == nil && len(text) <= maxCachedToken {
+		slot.Store(&verifiedToken{sum, s.secret, c})
+	}
+	return c, err
+}
