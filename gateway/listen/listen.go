@@ -121,7 +121,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if !l.port.cfg.NoStallTimeout {
-		raw = &stallConn{Conn: raw, clock: l.port.cfg.Clock}
+		raw = &stallConn{Conn: newLazyConn(raw), clock: l.port.cfg.Clock}
 	}
 	c := &conn{Conn: raw, port: l.port}
 	l.port.register(c)

@@ -14,6 +14,9 @@ func SetResetOnClose(c net.Conn, reset bool) {
 	if s, ok := raw.(*stallConn); ok {
 		raw = s.Conn
 	}
+	if l, ok := raw.(*lazyConn); ok {
+		raw = l.Conn
+	}
 	if reset {
 		linger = 0
 	}
