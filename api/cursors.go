@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/query"
@@ -17,6 +18,7 @@ import (
 // cursor is a query whose rows are not all fetched yet.
 type cursor struct {
 	run         *query.Execution
+	opener      *Call // of a streamed query, which checks its reads against it; nil otherwise
 	tenant      string
 	batch       int
 	pageBytes   int // of a regional part, whose batches must fit into a message between locations; 0 otherwise
@@ -54,12 +56,23 @@ type Batch struct {
 
 // Query runs a query and gives its first rows.
 func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, error) {
+	if !r.Options.Stream {
+		return firstBatch(ctx, s, c, r)
+	}
+	// A streamed query checks its reads in later batches too. By then the gateway has reused the call for other requests.
+	own := *c
+	defer func() { *c, own.work = own, metering.Work{} }()
+	return firstBatch(ctx, s, &own, r)
+}
+
+func firstBatch(ctx context.Context, s *Service, c *Call, r *QueryRequest) (Batch, error) {
 	if r.BatchSize <= 0 {
 		r.BatchSize = QueryBatch
 	}
 	if r.TTL <= 0 {
 		r.TTL = QueryTTL
 	}
+	text := r.Text
 	asked := s.asked(c, r, func(collection string, write bool) error {
 		if write && s.overdrawn(c.Tenant) {
 			return Fail(TooManyOpen, "queries of tenant %s write no more until its cursors are read or deleted", quote(c.Tenant))
@@ -69,7 +82,7 @@ func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, e
 				return err
 			}
 		}
-		if write && queryGrows(r.Text) {
+		if write && queryGrows(text) {
 			if err := limitError(c, c.work.CheckStorage()); err != nil {
 				return err
 			}
@@ -94,17 +107,21 @@ func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, e
 	if err != nil {
 		return Batch{}, err
 	}
-	cu := &cursor{run: run, tenant: c.Tenant, batch: r.BatchSize, count: r.Options.Count, retry: r.Retry, worker: r.worker, in: asked.Transaction}
+	cu := cursor{run: run, tenant: c.Tenant, batch: r.BatchSize, count: r.Options.Count, retry: r.Retry, worker: r.worker, in: asked.Transaction}
 	if r.member != nil {
 		cu.pageBytes = r.member.PageBytes
 	}
 	if c.joined != nil {
 		cu.transaction = c.joined.id
 	}
-	b, err := s.fetch(ctx, c, cu)
+	b, err := s.fetch(ctx, c, &cu)
 	if err == nil && b.More {
-		b.ID, err = s.keepCursor(ctx, c, cu, r.TTL)
-		cu.last.ID = b.ID
+		kept := cu // only a cursor that outlives the request is allocated
+		if r.Options.Stream {
+			kept.opener = c
+		}
+		b.ID, err = s.keepCursor(ctx, c, &kept, r.TTL)
+		kept.last.ID = b.ID
 		return b, err
 	}
 	if failed := run.Close(); err == nil && failed != nil {
@@ -183,6 +200,9 @@ const pageFetchRows = 8
 // fetch reads the next batch of a cursor.
 func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error) {
 	b := Batch{More: true}
+	if cu.opener != nil && !cu.opener.stable { // this batch may be the first to read a collection at the level stable
+		defer func() { c.stable = c.stable || cu.opener.stable }()
+	}
 	step, maxBytes := fetchRows, s.limits.Cursors.BatchBytes
 	if cu.pageBytes > 0 {
 		step, maxBytes = pageFetchRows, min(maxBytes, cu.pageBytes)

@@ -238,8 +238,8 @@ type queryReads struct {
 
 // newQueryReads must be called before the first snapshot: a materialized query that catches up later is still stale in that
 // snapshot.
-func newQueryReads(s *Service, c *Call) *queryReads {
-	return &queryReads{service: s, call: c, staleViews: staleViews(s, c)}
+func newQueryReads(s *Service, c *Call) queryReads {
+	return queryReads{service: s, call: c, staleViews: staleViews(s, c)}
 }
 
 // staleSnapshotError aborts a query whose snapshot is too old for a collection that it reads. The query restarts after a
@@ -391,38 +391,41 @@ func (c *Call) snapshotRequirementOf(names []string) (readRequirement, error) {
 
 // startQuery starts a query, and restarts it after each wait that its consistency level requires.
 func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*query.Execution, error) {
-	q := newQueryReads(s, c)
-	var mu sync.Mutex // guards q, because a query runs on several goroutines
-	planned := false  // once set, a read is of a collection that the plan did not name
-	unnamed := false  // the plan names no collection
+	checkAccess, streamed := r.Access, r.Options.Stream
+	q := &struct { // one allocation for all that the callbacks share
+		queryReads
+		mu      sync.Mutex // guards queryReads, because a query runs on several goroutines
+		planned bool       // once set, a read is of a collection that the plan did not name
+		unnamed bool       // the plan names no collection
+	}{queryReads: newQueryReads(s, c)}
 	r.Reads = func(names []string) error {
-		planned, unnamed = true, len(names) == 0
+		q.planned, q.unnamed = true, len(names) == 0
 		return q.checkReads(names)
 	}
-	if checkAccess := r.Access; checkAccess != nil {
+	if checkAccess != nil {
 		r.Access = func(collection string, write bool) error {
 			err := checkAccess(collection, write)
 			if err == nil && write {
 				err = c.checkWriteLevel(collection)
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil || write || !planned {
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			if err != nil || write || !q.planned {
 				return err
 			}
-			return q.checkLateRead(collection, r.Options.Stream)
+			return q.checkLateRead(collection, streamed)
 		}
 	}
 	for {
-		planned = false
+		q.planned = false
 		run, err := s.queries.Start(ctx, r)
-		if err == nil && unnamed && r.Options.Stream && callsReader(r.Text) {
+		if err == nil && q.unnamed && streamed && callsReader(r.Text) {
 			if err = run.Prefetch(ctx, QueryBatch); err != nil { // until a row is sent, the query can start again
 				_ = run.Close() // Close only frees resources
 			}
 		}
-		var stale *staleSnapshotError
-		if !errors.As(err, &stale) {
+		stale, ok := errors.AsType[*staleSnapshotError](err)
+		if !ok {
 			return run, err
 		}
 		if err := q.await(ctx, stale); err != nil {

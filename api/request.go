@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Request is one operation that a client asks for. A gateway sets the exported fields and passes it to Service.Do or Service.Open.
@@ -68,6 +69,8 @@ type Codec interface {
 	ReadBody() error
 	// Context returns the context with the current deadline. Reading the body and the verb may renew it.
 	Context() context.Context
+	// Object returns the body, or null if that is no JSON object, and renews the deadline.
+	Object() (value.Value, error)
 	// Encode returns the whole request for another location, and renews the deadline.
 	Encode() (*forwarding.Request, error)
 	// WriteForwarded writes the reply of that location.

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -209,16 +207,7 @@ func (s scopeRouter) readObject() (value.Value, error) {
 	if s.request.Codec == nil {
 		return value.Null(), nil
 	}
-	encoded, err := s.request.Codec.Encode()
-	if err != nil {
-		return value.Null(), err
-	}
-	text := textinput.UTF8(encoded.Body)
-	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		return value.Null(), nil
-	}
-	body, err := value.Parse(text, value.Limits{Bytes: int(s.service.limits.BodyBytes)})
-	return body, orNil(err)
+	return s.request.Codec.Object()
 }
 
 // mayLeave reports whether a policy lets the reply to an operation pass through a location outside the region.

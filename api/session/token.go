@@ -189,15 +189,17 @@ func appendToken(dst []byte, version byte, all []section) []byte {
 // parse reads a token; what it accepts is bounded, as anybody can make
 // one up.
 func parse(text string) ([]section, error) {
-	tokens := strings.Split(text, ",")
-	if len(tokens) > maxTokens {
-		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %d tokens, at most %d are counted", len(tokens), maxTokens)
+	if n := strings.Count(text, ",") + 1; n > maxTokens {
+		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %d tokens, at most %d are counted", n, maxTokens)
 	}
 	var out []section
-	for _, token := range tokens {
+	for token := range strings.SplitSeq(text, ",") {
 		sections, err := parseToken(strings.TrimSpace(token))
 		if err != nil {
 			return nil, err
+		}
+		if out == nil {
+			out = sections[:0] // merging never writes ahead of what it reads
 		}
 		for _, item := range sections {
 			out = mergeSection(out, item)
@@ -228,7 +230,8 @@ func parseToken(text string) ([]section, error) {
 	if len(text) > maxTokenBytes {
 		return bad("too long")
 	}
-	raw, err := base64.RawURLEncoding.DecodeString(text)
+	var buf [128]byte
+	raw, err := base64.RawURLEncoding.AppendDecode(buf[:0], []byte(text))
 	if err != nil {
 		return bad("not base64url")
 	}

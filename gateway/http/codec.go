@@ -1,11 +1,13 @@
 package http
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // This file passes a request to api.Service.Do. The request implements api.Codec, so that Do can read it in stages. The methods for
@@ -123,6 +125,18 @@ func (q *request) ReadBody() error {
 		return err
 	}
 	return q.restartDeadline()
+}
+
+// Object implements api.Codec.
+func (q *request) Object() (value.Value, error) {
+	text, err := q.read()
+	if err == nil {
+		err = q.restartDeadline()
+	}
+	if err == nil && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		q.parsed, err = q.json()
+	}
+	return q.parsed, err
 }
 
 // restartDeadline gives the request a new context with its whole time limit.

@@ -75,6 +75,31 @@ func decodeQuery(body value.Value) (api.QueryRequest, *queryFields, error) {
 	return r, f, f.err()
 }
 
+const defaultMaxWarnings = 10
+
+// decodePlainQuery is decodeQuery for the usual body, without the search for each option. It reports false for any other body.
+func decodePlainQuery(body value.Value) (r api.QueryRequest, ok bool) {
+	r.BatchSize, r.Options.MaxWarnings = api.QueryBatch, defaultMaxWarnings
+	for _, m := range body.Members() {
+		switch kind := m.Value.Kind(); {
+		case m.Name == "query" && kind == value.KindString:
+			r.Text, ok = m.Value.Str(), true
+		case m.Name == "bindVars" && kind == value.KindObject:
+			r.Bind = m.Value
+		case m.Name == "batchSize" && kind == value.KindNumber:
+			n, whole := m.Value.Int64()
+			if !whole || n < 1 || n > math.MaxInt32 {
+				return r, false
+			}
+			r.BatchSize = int(n)
+		case m.Name == "options" && kind == value.KindObject && m.Value.Len() == 0:
+		default:
+			return r, false
+		}
+	}
+	return r, ok
+}
+
 // readQuery reads all of a query but its text.
 func readQuery(f *queryFields, r *api.QueryRequest) {
 	r.Bind, _ = f.top.of.Get("bindVars")
@@ -93,7 +118,7 @@ func readQuery(f *queryFields, r *api.QueryRequest) {
 	o.MemoryLimit = f.integer("memoryLimit", 0, 0, math.MaxInt64)
 	o.MaxRuntime = f.seconds("maxRuntime")
 	o.MaxPlans = int(f.integer("maxNumberOfPlans", 0, 0, math.MaxInt32))
-	if o.MaxWarnings = int(f.integer("maxWarningCount", 10, 0, math.MaxInt32)); o.MaxWarnings == 0 {
+	if o.MaxWarnings = int(f.integer("maxWarningCount", defaultMaxWarnings, 0, math.MaxInt32)); o.MaxWarnings == 0 {
 		o.MaxWarnings = -1
 	}
 	optimizer := f.top.sub("optimizer")
@@ -140,9 +165,11 @@ func (q *request) runQuery() error {
 	if err != nil {
 		return err
 	}
-	r, _, err := decodeQuery(body)
-	if err != nil {
-		return err
+	r, ok := decodePlainQuery(body)
+	if !ok {
+		if r, _, err = decodeQuery(body); err != nil {
+			return err
+		}
 	}
 	b, err := q.server.service.Query(q.ctx, &q.call, &r)
 	return q.batchOf(b, err, http.StatusCreated)

@@ -5,15 +5,16 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/timeout"
 	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
 // defaultDeadline returns the context of a request whose caller has set no deadline.
-func (q *request) defaultDeadline(timeout time.Duration) (ctx context.Context, cancel context.CancelFunc) {
+func (q *request) defaultDeadline(d time.Duration) (ctx context.Context, cancel context.CancelFunc) {
 	if q.operation != nil && (scansCollection(q.operation.ID) || createsShards(q.operation.ID)) {
-		ctx, cancel = deadline.After(q.hr.Context(), q.server.clock, timeout)
+		ctx, cancel = deadline.After(q.hr.Context(), q.server.clock, d)
 	} else {
-		ctx, cancel = context.WithTimeout(q.hr.Context(), timeout)
+		ctx, cancel = timeout.After(q.hr.Context(), q.server.clock, d)
 	}
 	return api.FailFast(ctx), cancel
 }

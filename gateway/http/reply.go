@@ -57,25 +57,31 @@ func (q *request) headers() http.Header {
 		// A page without credentials could otherwise read the console's replies from the browser's cache.
 		h["Vary"] = []string{"Authorization, Origin"}
 	}
-	vals := new([3]string)
-	var buf [32]byte
-	vals[0] = string(strconv.AppendUint(buf[:0], q.server.requests.Add(1), 16))
-	took := q.server.service.Monotonic() - q.started
-	vals[1] = string(strconv.AppendFloat(buf[:0], float64(took.Microseconds())/1000, 'f', 3, 64))
+	var buf [320]byte
+	text := strconv.AppendUint(buf[:0], q.server.requests.Add(1), 16)
+	idEnd := len(text)
+	text = appendMilliseconds(text, q.server.service.Monotonic()-q.started)
+	timeEnd := len(text)
+	all := string(q.server.service.AppendSession(text, &q.call))
+	vals := &[3]string{all[:idEnd], all[idEnd:timeEnd], all[timeEnd:]}
 	h["X-Gdn-Requestid"], h["X-Gdn-Responsetime"] = vals[0:1:1], vals[1:2:2]
 	h["X-Gdn-Region"] = q.server.region[:]
 	if q.path.database { // drivers of the AQL family judge by it how busy the server is; here no request waits in a queue
 		h["X-Arango-Queue-Time-Seconds"] = f.queued
 	}
-	var token [512]byte
-	if t := q.server.service.AppendSession(token[:0], &q.call); len(t) > 0 {
-		vals[2] = string(t)
+	if vals[2] != "" {
 		h["Selvedge-Session"] = vals[2:3:3]
 	}
 	if lost := q.call.LostSeen(); len(lost) > 0 {
 		h[sessionLostHeader] = []string{strings.Join(lost, ", ")}
 	}
 	return h
+}
+
+// appendMilliseconds appends a duration with three decimals.
+func appendMilliseconds(dst []byte, d time.Duration) []byte {
+	us := max(d.Microseconds(), 0)
+	return append(strconv.AppendInt(dst, us/1000, 10), '.', byte('0'+us/100%10), byte('0'+us/10%10), byte('0'+us%10))
 }
 
 // send answers with a JSON text. A long one goes out in parts, for as long as the reader takes them.

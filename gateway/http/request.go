@@ -14,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/gateway/timeout"
 	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -41,6 +42,7 @@ type request struct {
 	relay        *relay                        // w, when another location has forwarded the request
 	dispatch     *dispatch                     // nil in a location of one machine
 	whole        bool                          // body has all of the body
+	parsed       value.Value                   // the body, if Object has parsed it
 	upload       *upload                       // the body, when its handler reads it as a stream
 	errorMembers []value.Member                // what an error reply says besides the error
 	redeemed     string                        // the Authorization that stands in for a ticket
@@ -180,19 +182,19 @@ func (s query) number(name string, absent, least, most int) (int, error) {
 
 // context gives the request's context with its deadline.
 func (q *request) context() (context.Context, error) {
-	timeout := q.server.service.Timeout
+	parse := q.server.service.Timeout
 	if q.operation != nil && q.operation.Class == operation.Queries {
-		timeout = q.server.service.QueryTimeout
+		parse = q.server.service.QueryTimeout
 	}
 	given := q.header("Selvedge-Deadline")
-	d, err := timeout(given)
+	d, err := parse(given)
 	if err != nil {
 		return nil, err
 	}
 	if given == "" {
 		q.ctx, q.cancel = q.defaultDeadline(d)
 	} else {
-		q.ctx, q.cancel = context.WithTimeout(q.hr.Context(), d)
+		q.ctx, q.cancel = timeout.After(q.hr.Context(), q.server.clock, d)
 	}
 	return q.ctx, nil
 }
@@ -227,11 +229,12 @@ func (q *request) transaction() string {
 
 func (q *request) fill() {
 	e := &q.envelope
-	e.Authorization, e.Local = q.header("Authorization"), q.local()
-	if q.ambient() {
+	e.Authorization, e.Address = q.header("Authorization"), ""
+	basic := q.basic()
+	e.Local = (basic || e.Authorization == "") && q.local() // keys and tokens mean the same from everywhere
+	if basic && q.foreign() {                               // a browser may have added the password by itself, for a page of another site
 		e.Authorization = ""
-	}
-	if e.Address = ""; e.Authorization != "" && q.basic() {
+	} else if basic {
 		e.Address = q.address()
 	}
 	if q.redeemed == "" && q.operation != nil && q.operation.Class == operation.Streams {
@@ -258,13 +261,6 @@ func (q *request) fill() {
 func (q *request) local() bool {
 	at, err := netip.ParseAddrPort(q.hr.RemoteAddr)
 	return err == nil && at.Addr().Unmap().IsLoopback() && !q.foreign()
-}
-
-// ambient tells whether the request has a password that a browser may have
-// added by itself, for a page of another site: those are not looked at. API
-// keys and tokens come only from who has them.
-func (q *request) ambient() bool {
-	return q.basic() && q.foreign()
 }
 
 // basic tells whether the credentials are a user and a password.
@@ -308,6 +304,9 @@ func (q *request) read() ([]byte, error) {
 		}
 		if errors.Is(err, io.EOF) {
 			_ = control.SetReadDeadline(time.Time{})
+			if w, ok := q.sent.ResponseWriter.(interface{ EnableFullDuplex() error }); ok {
+				_ = w.EnableFullDuplex() // spares net/http its attempt to drain the body
+			}
 			q.body, q.whole, q.api.BodyBytes = buf, true, len(buf)
 			q.call.Received(len(buf))
 			return textinput.UTF8(buf), q.api.Recheck()
@@ -321,6 +320,9 @@ func (q *request) read() ([]byte, error) {
 // json reads the body as one JSON value. The value keeps no part of the
 // pooled buffer: Parse copies what it needs.
 func (q *request) json() (value.Value, error) {
+	if !q.parsed.IsNull() {
+		return q.parsed, nil
+	}
 	text, err := q.read()
 	if err != nil {
 		return value.Null(), err

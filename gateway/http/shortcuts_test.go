@@ -1,0 +1,54 @@
+package http
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func TestPlainQueryDecodesLikeAnyOther(t *testing.T) {
+	t.Parallel()
+	for members, plain := range map[string]bool{
+		``: true, `,"bindVars":{"k":1}`: true, `,"batchSize":7,"options":{}`: true,
+		`,"bindVars":3`: false, `,"batchSize":0`: false, `,"batchSize":1.5`: false, `,"batchSize":3000000000`: false,
+		`,"count":true`: false, `,"ttl":3`: false, `,"options":{"stream":true}`: false, `,"options":[]`: false,
+	} {
+		body, err := value.Parse([]byte(`{"query":"RETURN 1"`+members+`}`), value.Limits{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, _, err := decodeQuery(body)
+		if got, ok := decodePlainQuery(body); ok != plain || ok && (err != nil || !reflect.DeepEqual(got, want)) {
+			t.Errorf("%s: %+v, %v; want %+v, %v", body, got, ok, want, err)
+		}
+	}
+}
+
+func TestResponseTimeHasThreeDecimals(t *testing.T) {
+	t.Parallel()
+	for d, want := range map[time.Duration]string{0: "0.000", 7999: "0.007", 12_345_678: "12.345", time.Second: "1000.000"} {
+		if got := string(appendMilliseconds(nil, d)); got != want {
+			t.Errorf("%v is %s, want %s", d, got, want)
+		}
+	}
+}
+
+// The request that opens a cursor returns to the pool, while the query goes on checking the collections that it meets.
+func TestStreamedQueryOutlivesItsRequest(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"late"}`)
+	w.good(202, "POST", base+"/document/late", `{"_key":"4000","n":7}`)
+	batch := w.good(201, "POST", base+"/cursor",
+		`{"query":"FOR i IN 1..4000 RETURN DOCUMENT(CONCAT(i < 4000 ? 'none/' : 'late/', i)).n","batchSize":1000,"stream":true}`)
+	for field(t, batch, "hasMore").Bool() {
+		w.server.pool.Get() // the next batch must not get the same request by chance
+		batch = w.good(200, "PUT", base+"/cursor/"+field(t, batch, "id").Str(), "")
+		if rows := field(t, batch, "result").Items(); len(rows) > 0 && rows[len(rows)-1].String() == "7" {
+			return
+		}
+	}
+	t.Error("the last row is missing")
+}
