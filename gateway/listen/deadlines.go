@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,6 +29,13 @@ func (c *lazyConn) SetWriteDeadline(t time.Time) error { return c.write.set(t) }
 
 // SetDeadline implements net.Conn.
 func (c *lazyConn) SetDeadline(t time.Time) error { return errors.Join(c.read.set(t), c.write.set(t)) }
+
+// Close implements net.Conn. Later deadlines go to the socket, which reports that it is closed.
+func (c *lazyConn) Close() error {
+	c.read.closed.Store(true)
+	c.write.closed.Store(true)
+	return c.Conn.Close()
+}
 
 // Read implements net.Conn.
 func (c *lazyConn) Read(b []byte) (int, error) {
@@ -65,7 +73,8 @@ func (c *lazyConn) Write(b []byte) (n int, _ error) {
 // lazyDeadline is the deadline of one direction. During an operation the socket's deadline is never later than the wanted one. It may be
 // earlier: the operation then times out and is repeated.
 type lazyDeadline struct {
-	apply func(time.Time) error
+	apply  func(time.Time) error
+	closed atomic.Bool
 
 	mu      sync.Mutex
 	wanted  time.Time // zero for none
@@ -74,6 +83,9 @@ type lazyDeadline struct {
 }
 
 func (d *lazyDeadline) set(t time.Time) error {
+	if d.closed.Load() {
+		return d.apply(t)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.wanted = t; d.active == 0 {
