@@ -54,18 +54,20 @@ type Batch struct {
 	Profile  *query.Profile
 }
 
-// Query runs a query and gives its first rows.
-func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, error) {
+// callFor returns the call against which a query checks its reads. A streamed query gets a copy, because it reads in later batches too,
+// and by then the gateway has reused the original for other requests. finish writes the copy's changes back.
+func (r *QueryRequest) callFor(original *Call) (c *Call, finish func()) {
 	if !r.Options.Stream {
-		return firstBatch(ctx, s, c, r)
+		return original, func() {}
 	}
-	// A streamed query checks its reads in later batches too. By then the gateway has reused the call for other requests.
-	own := *c
-	defer func() { *c, own.work = own, metering.Work{} }()
-	return firstBatch(ctx, s, &own, r)
+	own := *original
+	return &own, func() { *original, own.work = own, metering.Work{} }
 }
 
-func firstBatch(ctx context.Context, s *Service, c *Call, r *QueryRequest) (Batch, error) {
+// Query runs a query and gives its first rows.
+func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch, error) {
+	c, finish := r.callFor(call)
+	defer finish()
 	if r.BatchSize <= 0 {
 		r.BatchSize = QueryBatch
 	}

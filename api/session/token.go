@@ -17,6 +17,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"math/bits"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -112,9 +113,8 @@ func Append(dst []byte, r Reply, readsPacked func() bool) []byte {
 
 // AppendAt is Append for a core that the caller drives. It does not use Reply.Fabric.
 func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.Table, readsPacked func() bool) []byte {
-	var rowsBuf [shortRows + 1]clock.Row
 	var sectionsBuf [maxFabrics + 1]section
-	rows := appendUnstable(rowsBuf[:0], core.Stable(), r.Seen)
+	rows := appendUnstable(nil, core.Stable(), r.Seen)
 	if len(rows) > shortRows {
 		frontier := core.Frontier(r.Seen)
 		rows = appendUnstable(rows[:0], core.Stable(), frontier)
@@ -147,9 +147,9 @@ func Token(tenant, name string, rows clock.Vector) string {
 
 // appendUnstable appends the rows of what was seen that some location may lack.
 func appendUnstable(dst, stable, seen clock.Vector) clock.Vector {
-	for _, r := range seen {
+	for i, r := range seen {
 		if r.Time > stable.At(r.Origin) {
-			dst = append(dst, r)
+			dst = append(slices.Grow(dst, len(seen)-i), r)
 		}
 	}
 	return dst
