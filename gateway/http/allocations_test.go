@@ -1,0 +1,116 @@
+//go:build !race
+
+package http
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+)
+
+// hotRoute is a request with the most allocations that it may take, from Server.ServeHTTP down to the store in memory.
+type hotRoute struct {
+	name               string
+	limit              float64
+	method, path, body string // a # in the body stands for a number that changes
+}
+
+var hotRoutes = []hotRoute{
+	{"read", 11, "GET", "/document/places/a", ""},
+	{"read with session", 14, "GET", "/document/places/a", ""},
+	{"read with token", 20, "GET", "/document/places/a", ""},
+	{"query by key", 24, "POST", "/cursor", `{"query":"FOR d IN places FILTER d._key == @k RETURN d","bindVars":{"k":"a"}}`},
+	{"query by index", 31, "POST", "/cursor", `{"query":"FOR d IN places FILTER d.name == @k RETURN d","bindVars":{"k":"Lyon"}}`},
+	{"get value", 11, "GET", "/kv/pairs/value/a", ""},
+	{"insert", 75, "POST", "/document/visits", `{"name":"Oslo","count":1}`},
+	{"update", 110, "PATCH", "/document/places/a", `{"count":#}`},
+	{"set value", 75, "PUT", "/kv/pairs/value", `{"_key":"a","value":#}`},
+	{"publish", 114, "POST", "/streams/sales/publish", `{"sum":7}`}, // with room for a deeper tree in the store, whose path it copies
+	{"call function", 83, "POST", "/functions/echo/call", `{"sum":7}`},
+}
+
+// discardedReply is a ResponseWriter that allocates nothing.
+type discardedReply struct {
+	header http.Header
+	status int
+}
+
+func (d *discardedReply) Header() http.Header             { return d.header }
+func (d *discardedReply) WriteHeader(status int)          { d.status = status }
+func (d *discardedReply) Write(b []byte) (int, error)     { return len(b), nil }
+func (d *discardedReply) SetReadDeadline(time.Time) error { return nil }
+
+func hotWorld(t testing.TB) *world {
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"places"}`)
+	w.good(200, "POST", base+"/collection", `{"name":"visits"}`)
+	w.good(201, "POST", base+"/index/persistent?collection=places", `{"fields":["name"]}`)
+	w.good(202, "POST", base+"/document/places", `{"_key":"a","name":"Lyon"}`)
+	w.good(200, "POST", base+"/kv/pairs", "")
+	w.good(202, "PUT", base+"/kv/pairs/value", `[{"_key":"a","value":1}]`)
+	w.good(202, "POST", base+"/streams/sales", "")
+	w.deploy("echo", `export default (event) => event`)
+	return w
+}
+
+// sender returns a function that sends the request.
+func (r hotRoute) sender(t testing.TB, w *world) func() {
+	body, reply := strings.NewReader(r.body), &discardedReply{header: http.Header{}}
+	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(cancel)
+	hr := httptest.NewRequestWithContext(ctx, r.method, "http://localhost"+base+r.path, body)
+	hr.Header.Set("Authorization", "apikey "+rootKey)
+	switch r.name {
+	case "read with session":
+		hr.Header.Set("Selvedge-Session", w.call(r.method, base+r.path, "").header.Get("Selvedge-Session"))
+	case "read with token":
+		token, err := w.access.Sign(access.Identity{Tenant: "demo", User: access.RootUser})
+		if err != nil {
+			t.Fatal(err)
+		}
+		hr.Header.Set("Authorization", "bearer "+token)
+	}
+	text, next := strings.ReplaceAll(r.body, "#", "2"), strings.ReplaceAll(r.body, "#", "3")
+	return func() {
+		text, next = next, text
+		body.Reset(text)
+		clear(reply.header)
+		if w.server.ServeHTTP(reply, hr); reply.status/100 != 2 {
+			t.Fatalf("%s: status %d", r.name, reply.status)
+		}
+	}
+}
+
+// Other goroutines, emptied pools and growing trees can only add to a count, so the lowest of many counts is that of the route.
+func TestHotRouteAllocations(t *testing.T) {
+	const minSamples, maxSamples = 20, 300
+	w := hotWorld(t)
+	for _, r := range hotRoutes {
+		send, lowest := r.sender(t, w), math.Inf(1)
+		for i := 0; i < minSamples || lowest > r.limit && i < maxSamples; i++ {
+			lowest = min(lowest, testing.AllocsPerRun(1, send))
+		}
+		if t.Logf("%s: %v allocations", r.name, lowest); lowest > r.limit {
+			t.Errorf("%s exceeds its limit of %v allocations: find the new ones with -bench HotRoutes -memprofile, or raise the limit in hotRoutes", r.name, r.limit)
+		}
+	}
+}
+
+func BenchmarkHotRoutes(b *testing.B) {
+	w := hotWorld(b)
+	for _, r := range hotRoutes {
+		b.Run(r.name, func(b *testing.B) {
+			send := r.sender(b, w)
+			b.ReportAllocs()
+			for b.Loop() {
+				send()
+			}
+		})
+	}
+}
