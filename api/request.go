@@ -340,12 +340,12 @@ func (r *Request) parseSystemDurability() error {
 	return c.system.parseCopies(r.Envelope.Durability)
 }
 
-// admit refuses a write to an overloaded fabric. It applies the limits of the caller, and then those of its tenant.
+// admit refuses a write to an overloaded fabric, except in a transaction. It applies the limits of the caller, and then those of its tenant.
 func (r *Request) admit(ctx context.Context) error {
 	if r.Operation.Unmetered {
 		return nil
 	}
-	if f := r.Call.Fabric; f != nil && r.Operation.Class == operation.Writes {
+	if f := r.Call.Fabric; f != nil && r.Operation.Class == operation.Writes && (r.Transaction == "" || r.Operation.Transaction != operation.TxJoined) {
 		if err := f.Admission.Check(); err != nil {
 			return AsError(err)
 		}

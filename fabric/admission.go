@@ -10,13 +10,14 @@ import (
 // Admission decides when a commit may enter the queue. The request path refuses new writes of clients while the queue is full (Check),
 // before they cost any work. A commit that has begun waits for room instead, so background runners slow down and lose nothing.
 type Admission struct {
-	room     semaphore // a permit for each queued request
-	bulkLane semaphore // admits one bulk commit at a time while the fabric is contended
-	throttle priority.Throttle
+	room      semaphore // a permit for each queued request
+	bulkLane  semaphore // admits one bulk commit at a time while the fabric is contended
+	throttled semaphore // a permit for each commit that waits for the throttle
+	throttle  priority.Throttle
 }
 
 func newAdmission(queueLimit int) *Admission {
-	return &Admission{room: make(semaphore, queueLimit), bulkLane: make(semaphore, 1)}
+	return &Admission{room: make(semaphore, queueLimit), bulkLane: make(semaphore, 1), throttled: make(semaphore, queueLimit)}
 }
 
 // bulkPuts is the number of written keys from which a chunk of a bulk request counts as bulk work.
@@ -51,10 +52,8 @@ type semaphore chan struct{}
 
 // acquire takes a permit. It returns false if none is free before the context ends.
 func (s semaphore) acquire(ctx context.Context) bool {
-	select {
-	case s <- struct{}{}:
+	if s.tryAcquire() {
 		return true
-	default:
 	}
 	select {
 	case s <- struct{}{}:
@@ -64,28 +63,47 @@ func (s semaphore) acquire(ctx context.Context) bool {
 	}
 }
 
+func (s semaphore) tryAcquire() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 func (s semaphore) release() { <-s }
 
 // admitPoints waits while a time series of the transaction is throttled.
 func (a *Admission) admitPoints(ctx context.Context, t *Prepared, turn rows.Turn) error {
 	for _, g := range t.points {
-		for {
-			refilled := a.throttle.Take(g.collection.Number, g.Points)
-			if refilled == nil {
-				break
-			}
-			err := waitWithoutTurn(ctx, turn, func(ctx context.Context) error {
-				select {
-				case <-refilled:
-					return nil
-				case <-ctx.Done():
-					return failure(Overloaded, "points arrive faster than they are compacted, and these were not written: try again in a moment").in(g.collection.Name, "")
-				}
-			})
-			if err != nil {
-				return err
-			}
+		if !a.takeTokens(ctx, g.collection.Number, g.Points, turn) {
+			return failure(Overloaded, "points arrive faster than they are compacted, and these were not written: try again in a moment").in(g.collection.Name, "")
 		}
 	}
 	return nil
+}
+
+// takeTokens waits until the throttle admits points. It returns false if too many commits already wait, or when the context ends.
+func (a *Admission) takeTokens(ctx context.Context, collection uint32, points int, turn rows.Turn) bool {
+	refilled := a.throttle.Take(collection, points)
+	if refilled == nil {
+		return true
+	}
+	if !a.throttled.tryAcquire() {
+		return false
+	}
+	defer a.throttled.release()
+	if turn != nil {
+		turn.Pause()
+		defer turn.Resume(ctx)
+	}
+	for ; refilled != nil; refilled = a.throttle.Take(collection, points) {
+		select {
+		case <-refilled:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }

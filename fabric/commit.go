@@ -71,10 +71,12 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 			continue
 		}
-		if conflicts == 0 {
+		if conflicts == 0 && c.lock == nil { // throttling the holder of a lock would stall the writers of other collections
 			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
 				return Receipt{}, err
 			}
+		}
+		if conflicts == 0 {
 			if err := p.precede(ctx); err != nil {
 				return Receipt{}, err
 			}

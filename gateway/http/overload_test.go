@@ -4,12 +4,18 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	members "github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
+
+// noUpkeepClock postpones all timers. A read would wait for a group of upkeep that a stalled sequencer keeps from becoming durable.
+type noUpkeepClock struct{ env.Clock }
+
+func (c noUpkeepClock) Timer(time.Duration) env.Timer { return c.Clock.Timer(time.Hour) }
 
 // TestOverloadRefusesOnlyNewWrites stalls the sequencer of a fabric whose queue has room for one commit.
 func TestOverloadRefusesOnlyNewWrites(t *testing.T) {
@@ -21,7 +27,9 @@ func TestOverloadRefusesOnlyNewWrites(t *testing.T) {
 		defer stall.Unlock()
 		return ""
 	}
-	f, err := fabric.Open(fabric.Config{Name: "busy", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 77}, QueueLimit: 1, Trust: trust})
+	e := env.Real()
+	e.Clock = noUpkeepClock{e.Clock}
+	f, err := fabric.Open(fabric.Config{Name: "busy", DB: memory.New(memory.Options{}), Env: e, Options: fabric.Options{Number: 77}, QueueLimit: 1, Trust: trust})
 	if err == nil {
 		err = f.Create(t.Context(), members.Change{Kind: members.Create, Origin: 1, Fabric: "demo/busy", Name: "fra"})
 	}

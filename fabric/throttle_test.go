@@ -1,0 +1,28 @@
+package fabric
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+func TestThrottledWritersAreBounded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := newAdmission(1)
+		for a.throttle.Take(1, 1) == nil && a.throttle.Take(1, 1) == nil {
+			a.throttle.Compacted([]uint32{1}, 1)
+		}
+		admitted := make(chan bool)
+		go func() { admitted <- a.takeTokens(t.Context(), 1, 1, nil) }()
+		synctest.Wait()
+		if a.takeTokens(t.Context(), 1, 1, nil) {
+			t.Error("a writer beyond the limit was admitted")
+		}
+		if !a.takeTokens(t.Context(), 2, 1, nil) || a.Check() != nil {
+			t.Error("a writer of another collection was refused")
+		}
+		if a.throttle.Release(); !<-admitted {
+			t.Error("the waiting writer was refused")
+		}
+	})
+}
