@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/codec"
@@ -61,10 +62,14 @@ func (b indexBuild) add(dkey, record []byte) (err error) {
 	if record == nil || codec.RecordHidden(record) {
 		return nil
 	}
+	text := codec.RecordText(record)
+	if len(text) == 0 { // a lazy value reports no errors
+		return corrupt(dkey, errors.New("no document text"))
+	}
 	var doc value.Value
 	if b.index.Type != schema.Geo {
-		doc = value.Lazy(codec.RecordText(record))
-	} else if doc, err = value.Parse(codec.RecordText(record), storedLimits); err != nil { // a lazy shape would be parsed at each access
+		doc = value.Lazy(text)
+	} else if doc, err = value.Parse(text, storedLimits); err != nil { // a lazy shape would be parsed at each access
 		return corrupt(dkey, err)
 	}
 	const spaceLen = layout.PrefixLen + 5
