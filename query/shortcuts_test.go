@@ -76,6 +76,21 @@ func TestShortcutsNeitherAddNorLoseWarnings(t *testing.T) {
 	}
 }
 
+// The key of the element 0 warns whenever it is computed: in the first search of its array, and for the hash table.
+func TestJoinHashesStoredArrayOnce(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{})
+	b.data.Create(rows.Collection{Name: "t"})
+	if err := b.data.Put("t", parsed(t, `[{"_key":"a","l":[0,2,3]},{"_key":"b","l":[]},{"_key":"c","l":[1,6,4]}]`).Items()...); err != nil {
+		t.Fatal(err)
+	}
+	r := b.request("FOR d IN t LET l = NOT_NULL(d.l, []) RETURN (FOR i IN 1..6 FOR x IN l FILTER 6 / x == i RETURN x)")
+	b.want(r, "[[3,2],[],[6,1]]")
+	if got := b.start(r).Warnings(); len(got) != 2 {
+		t.Errorf("the key was computed %d times, want 2", len(got))
+	}
+}
+
 // Documents that share an element are in the order of their keys in the index, not in that of their arrays.
 func TestArrayIndexDoesNotSortArrays(t *testing.T) {
 	t.Parallel()

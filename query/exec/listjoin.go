@@ -15,7 +15,8 @@ type listTable struct {
 	row        []value.Value // that key reads
 	slot       int           // of the element in row
 
-	items   []value.Value    // the last array; holding it keeps its address from being used for another one
+	array   value.Value      // the last one
+	items   []value.Value    // its elements, kept because an array of a document is parsed at each call of Items
 	first   map[string]int32 // by key, the position of its first element, counted from 1
 	after   []int32          // by element, the position of the next one with its key, or 0
 	matches []value.Value
@@ -24,15 +25,20 @@ type listTable struct {
 }
 
 // find returns the elements whose key equals the probe of a row, in their order. They are valid until the next call.
-func (h *listTable) find(items, row []value.Value) []value.Value {
+func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
+	changed := !value.Identical(array, h.array)
+	h.array = array // so that the next comparison ends at the addresses
+	if changed {
+		h.t.shrink(h.held)
+		h.items, h.first, h.after, h.held = array.Items(), nil, nil, 0
+	}
+	items := h.items
 	if len(items) == 0 || h.t.step() != nil {
 		return nil
 	}
 	h.matches = h.matches[:0]
 	probe := h.eval(h.probe, row)
-	if len(items) != len(h.items) || &items[0] != &h.items[0] {
-		h.t.shrink(h.held)
-		h.items, h.first, h.after, h.held = items, nil, nil, 0
+	if changed {
 		for i := 0; i < len(items) && h.t.step() == nil; i++ {
 			if value.Equal(h.keyOf(items[i]), probe) {
 				h.matches = append(h.matches, items[i])

@@ -292,8 +292,10 @@ func (l *list) advance() (bool, error) {
 			Text: "array expected: FOR goes over a collection or an array, not over a value of type " + v.Kind().String(),
 		})
 	}
-	if l.items = v.Items(); l.table != nil {
-		l.items = l.table.find(l.items, row)
+	if l.table != nil {
+		l.items = l.table.find(v, row)
+	} else {
+		l.items = v.Items()
 	}
 	return true, l.t.failed
 }
