@@ -38,7 +38,7 @@ type variant struct {
 // entry has the plans of one text.
 type entry struct {
 	key      cacheKey
-	variants []variant // the newest last
+	variants []*variant // the newest last; put replaces the slice, because find may be reading it
 }
 
 // mostVariants is how many plans of one text are kept.
@@ -85,9 +85,8 @@ func (c *cache) find(key cacheKey, bind value.Value, now time.Duration) (p *prep
 		return nil, false
 	}
 	e := at.Value.(*entry)
-	for i := range e.variants {
-		v := &e.variants[i]
-		if len(v.plan.shape) > 0 && v.shape != shapeOf(v.plan.shape, bind) || !fits(v.plan.params, bind) || !v.plan.program.Plan().Suits(bind) {
+	for _, v := range slices.Backward(e.variants) {
+		if len(v.plan.shape) > 0 && v.shape != shapeOf(v.plan.shape, bind) || !fits(v.plan.params, bind) || !c.suits(v.plan, bind) {
 			continue
 		}
 		c.mu.hits++
@@ -99,6 +98,18 @@ func (c *cache) find(key cacheKey, bind value.Value, now time.Duration) (p *prep
 	}
 	c.mu.misses++
 	return nil, false
+}
+
+// suits checks the assumptions of a plan. It releases the caller's lock for that time, because conditions on large
+// parameters would hold up the queries of all tenants.
+func (c *cache) suits(p *prepared, bind value.Value) bool {
+	plan := p.program.Plan()
+	if len(plan.Assumptions) == 0 {
+		return true
+	}
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	return plan.Suits(bind)
 }
 
 // fits tells whether exactly the parameters of a query are bound.
@@ -131,7 +142,7 @@ func (c *cache) put(key cacheKey, bind value.Value, p *prepared, now time.Durati
 		return
 	}
 	key = cacheKey{strings.Clone(key.fabric), strings.Clone(key.text), strings.Clone(key.flags), strings.Clone(key.shape)}
-	v := variant{shape: shapeOf(p.shape, bind), plan: p, checked: now}
+	v := &variant{shape: shapeOf(p.shape, bind), plan: p, checked: now}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at, ok := c.mu.entries[key]
@@ -140,7 +151,9 @@ func (c *cache) put(key cacheKey, bind value.Value, p *prepared, now time.Durati
 		c.mu.entries[key] = at
 	}
 	e := at.Value.(*entry)
-	e.variants = slices.DeleteFunc(e.variants, func(old variant) bool { return old.shape == v.shape && old.plan.program.Plan().Suits(bind) })
+	e.variants = slices.DeleteFunc(slices.Clone(e.variants), func(old *variant) bool {
+		return old.shape == v.shape && old.plan.program.Plan().SameOutcomes(p.program.Plan())
+	})
 	if len(e.variants) >= mostVariants {
 		e.variants = slices.Delete(e.variants, 0, 1)
 	}

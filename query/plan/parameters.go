@@ -25,6 +25,11 @@ func (p *Plan) Suits(bind value.Value) bool {
 	return true
 }
 
+// SameOutcomes reports whether two plans of one query are for the same outcomes of their assumptions.
+func (p *Plan) SameOutcomes(other *Plan) bool {
+	return slices.EqualFunc(p.Assumptions, other.Assumptions, func(a, b Assumption) bool { return a.Holds == b.Holds })
+}
+
 // evaluate computes an expression of parameters and constants. It knows only operations that are cheap and never warn,
 // because it runs for each use of a cached plan. Whether it succeeds does not depend on the values.
 func evaluate(e ast.Expr, parameter func(name string) (value.Value, bool)) (value.Value, bool) {
