@@ -16,13 +16,13 @@ func (w rewriter) countGroups(p *Plan) bool {
 			continue
 		}
 		above, group := p.nodes[i+1:], c.Into
-		if !w.flow.onlyCounted(above, group) || w.flow.gathered(above, group) && w.mutant != "count-gathered" {
+		if !w.onlyCounted(above, group) || w.gathered(above, group) && w.mutant != "count-gathered" {
 			continue
 		}
-		count := w.flow.variable(group.Name + "Length")
+		count := w.variable(group.Name + "Length")
 		c.Aggregates = append(c.Aggregates, ast.Aggregate{Var: count, Func: "LENGTH"})
 		c.Into, c.IntoExpr, c.Gather = nil, nil, nil
-		w.flow.rewriteAll(above, func(e ast.Expr) ast.Expr {
+		w.rewriteAll(above, func(e ast.Expr) ast.Expr {
 			if isLength(e, group) {
 				return ref(count)
 			}
@@ -47,11 +47,11 @@ func (w rewriter) minMaxIndex(p *Plan) bool {
 // filteredScan finds a scan that runs once, with the filters right above it: the nodes from first up to end.
 func (w rewriter) filteredScan(p *Plan) (first, end int, ok bool) {
 	first = slices.IndexFunc(p.nodes, isLoop)
-	if first < 0 || !w.flow.filtersNothing(p, first) {
+	if first < 0 || !p.filtersNothing(first) {
 		return 0, 0, false
 	}
 	scan, ok := p.nodes[first].(*EnumerateCollection)
-	end = first + 1 + len(p.filtersAbove(first, w.flow.steady))
+	end = first + 1 + len(w.filtersAbove(p, first))
 	return first, end, ok && scan.Hint == nil && !scan.Random && end < len(p.nodes)
 }
 
@@ -71,7 +71,7 @@ func (w rewriter) extremesOfCollect(p *Plan) bool {
 		if lookup == nil {
 			return false
 		}
-		found := w.flow.subquery()
+		found := w.subquery()
 		lookups = append(lookups, &SubqueryNode{Plan: lookup, Out: found},
 			&Calculation{Expr: &ast.Index{Pos: a.Pos, Of: ref(found), Index: literal(value.Int(0))}, Out: a.Var})
 	}
@@ -86,14 +86,14 @@ func (w rewriter) extremeOfSubquery(s *SubqueryNode, above []Node) bool {
 		return false
 	}
 	function := ""
-	w.flow.visit(above, func(e ast.Expr) bool {
+	w.visit(above, func(e ast.Expr) bool {
 		if call, ok := e.(*ast.Call); ok && len(call.Args) == 1 && isRef(call.Args[0], s.Out) {
 			function = call.Name
 		}
 		return function == ""
 	})
 	result, ok := s.Plan.nodes[end].(*Return)
-	if !ok || function == "" || w.flow.needed(w.whole)[s.Out] != 1 {
+	if !ok || function == "" || w.needed(w.whole)[s.Out] != 1 {
 		return false
 	}
 	lookup := w.extremeLookup(s.Plan.nodes[first:end], function, result.Expr)
@@ -110,12 +110,12 @@ func (w rewriter) extremeLookup(loop []Node, function string, arg ast.Expr) *Pla
 	if function != "MIN" && function != "MAX" || !ok || of != scan.Fetch.Out || len(path) == 0 {
 		return nil
 	}
-	doc := w.flow.variable(of.Name)
+	doc := w.variable(of.Name)
 	p := &Plan{nodes: []Node{&Singleton{}, &EnumerateCollection{Collection: scan.Collection, Fetch: Fetch{Out: doc}}}}
 	for _, filter := range loop[1:] {
 		p.add(cloneNode(filter))
 	}
-	w.flow.replace(p.nodes, map[*ast.Variable]ast.Expr{of: ref(doc)})
+	w.replace(p.nodes, map[*ast.Variable]ast.Expr{of: ref(doc)})
 	field := attributes(ref(doc), path)
 	notNull := &ast.Binary{Pos: arg.At(), Op: ast.OpGreater, L: field, R: literal(value.Null())}
 	if w.mutant != "min-of-null" {

@@ -49,23 +49,19 @@ func (e *Error) Error() string {
 // builder makes one plan with all plans within it.
 type builder struct {
 	Config
-	nextVariable int
-	subqueries   int
-	rules        []Rule
-	off          map[string]bool
-	fired        []string
-	writes       bool
-	collections  map[*rows.Collection]bool
-	order        []*rows.Collection
-	inline       map[*ast.Subquery]*Plan
-	inlined      []*ast.Subquery // the same in the order in which they were met
-	counts       map[*rows.Collection]float64
-	growing      map[*rows.Collection]bool // the query upserts into them, and so outdates their statistics
-	distinct     map[*rows.Index][]float64
-	entries      map[counted]int
-	whole        *Plan
-	warnings     []Warning
-	stopped      error
+	dataflow
+	rules       []Rule
+	off         map[string]bool
+	fired       []string
+	collections map[*rows.Collection]bool
+	order       []*rows.Collection
+	inlined     []*ast.Subquery // the keys of inline, in the order in which they were met
+	counts      map[*rows.Collection]float64
+	growing     map[*rows.Collection]bool // the query upserts into them, and so outdates their statistics
+	distinct    map[*rows.Index][]float64
+	entries     map[counted]int
+	warnings    []Warning
+	stopped     error
 }
 
 // over asks whether to go on. What is planned once it is over is thrown away.
@@ -79,9 +75,9 @@ func (b *builder) over() bool {
 // Build plans a checked query.
 func Build(q *ast.Query, c Config) (*Plan, error) {
 	b := &builder{
-		Config: c, off: switches(c.Rules), collections: map[*rows.Collection]bool{}, inline: map[*ast.Subquery]*Plan{},
+		Config: c, off: switches(c.Rules), collections: map[*rows.Collection]bool{},
 		counts: map[*rows.Collection]float64{}, distinct: map[*rows.Index][]float64{}, entries: map[counted]int{},
-		growing: map[*rows.Collection]bool{},
+		growing: map[*rows.Collection]bool{}, dataflow: dataflow{inline: map[*ast.Subquery]*Plan{}},
 	}
 	ast.WalkBlock(q.Body, func(o ast.Operation) bool {
 		b.seen(ast.Declares(o)...)
@@ -118,22 +114,6 @@ func Build(q *ast.Query, c Config) (*Plan, error) {
 	p.Warnings = b.warnings
 	p.Rules, p.Collections, p.Writes, p.Inline = b.fired, b.order, b.writes, b.inline
 	return p, nil
-}
-
-// seen keeps the numbers of new variables above those of the query.
-func (b *builder) seen(list ...*ast.Variable) {
-	for _, v := range list {
-		if v != nil {
-			b.nextVariable = max(b.nextVariable, v.ID+1)
-		}
-	}
-}
-
-// variable makes a variable that the query cannot name.
-func (b *builder) variable(name string) *ast.Variable {
-	v := &ast.Variable{Name: name, ID: b.nextVariable, Internal: true}
-	b.nextVariable++
-	return v
 }
 
 // collection finds a collection that the query names.

@@ -14,7 +14,7 @@ func countOnly(b *builder, p *Plan) bool {
 			continue
 		}
 		c, ok := p.nodes[i+1].(*Collect)
-		if !ok || len(c.Groups) > 0 || c.Into != nil || !b.filtersNothing(p, i) {
+		if !ok || len(c.Groups) > 0 || c.Into != nil || !p.filtersNothing(i) {
 			continue
 		}
 		count := c.CountInto
@@ -32,7 +32,7 @@ func countOnly(b *builder, p *Plan) bool {
 }
 
 // filtersNothing tells whether exactly one row comes to place i: only then a count is the collection's.
-func (b *builder) filtersNothing(p *Plan, i int) bool {
+func (p *Plan) filtersNothing(i int) bool {
 	for _, n := range p.nodes[:i] {
 		switch n.(type) {
 		case *Singleton, *Calculation, *SubqueryNode:

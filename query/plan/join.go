@@ -45,9 +45,7 @@ func (b *builder) joinWithin(p *Plan) bool {
 			continue
 		}
 		doc := scan.Fetch.Out
-		return p.oneRow(i) && b.joinAt(p, i, scan, func(used varSet) bool {
-			return len(used) > 1 || len(used) == 1 && !used[doc]
-		})
+		return p.oneRow(i) && b.joinAt(p, i, scan, func(used varSet) bool { return usesOthers(used, doc) })
 	}
 	return false
 }

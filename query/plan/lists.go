@@ -7,11 +7,11 @@ import (
 )
 
 // filtersAbove returns the filters right above place i, up to the first one that must see all its rows.
-func (p *Plan) filtersAbove(i int, steady func(...ast.Expr) bool) []*Filter {
+func (w rewriter) filtersAbove(p *Plan, i int) []*Filter {
 	var out []*Filter
 	for _, n := range p.nodes[i+1:] {
 		f, ok := n.(*Filter)
-		if !ok || !steady(f.Cond) || mayFail(f) {
+		if !ok || !w.steady(f.Cond) || mayFail(f) {
 			break
 		}
 		out = append(out, f)
@@ -32,7 +32,7 @@ func (w rewriter) hashJoinLists(p *Plan) bool {
 		if !ok || list.Key != nil || !w.repeatsArray(p, i, list.In) {
 			continue
 		}
-		for at, f := range p.filtersAbove(i, w.flow.steady) {
+		for at, f := range w.filtersAbove(p, i) {
 			key, probe := equality(f.Cond, list.Out, func(used varSet) bool { return usesOthers(used, list.Out) })
 			// An earlier filter may be there to prevent the warnings of this one.
 			if key != nil && (at == 0 || silent(f.Cond)) {
@@ -74,7 +74,7 @@ func (w rewriter) pushFilters(p *Plan) bool {
 		if !ok {
 			continue
 		}
-		filters := p.filtersAbove(i, w.flow.steady)
+		filters := w.filtersAbove(p, i)
 		if len(filters) == 0 || w.over() {
 			continue
 		}
@@ -96,11 +96,11 @@ func (w rewriter) pushFilters(p *Plan) bool {
 // exclusiveSubquery returns the plan of the subquery that e names, if it has no effects and no other reader.
 func (w rewriter) exclusiveSubquery(e ast.Expr) (found *Plan) {
 	r, ok := e.(*ast.Ref)
-	if !ok || w.flow.needed(w.whole)[r.Var] != 1 && w.mutant != "push-into-shared" {
+	if !ok || w.needed(w.whole)[r.Var] != 1 && w.mutant != "push-into-shared" {
 		return nil
 	}
 	eachPlan(w.whole, w.inline, func(p *Plan) {
-		if i := p.subqueryOf(r.Var, len(p.nodes)); i >= 0 && w.flow.steadyNode(p.nodes[i]) {
+		if i := p.subqueryOf(r.Var, len(p.nodes)); i >= 0 && w.steadyNode(p.nodes[i]) {
 			found = p.nodes[i].(*SubqueryNode).Plan
 		}
 	})

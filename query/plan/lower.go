@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"strconv"
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/rows"
@@ -143,12 +142,6 @@ func (l *lowering) subquery(s *ast.Subquery, own varSet) ast.Expr {
 		return s
 	}
 	return ref(l.subplan(s.Body, l.b.subquery()))
-}
-
-// subquery makes a variable for the rows of a subquery.
-func (b *builder) subquery() *ast.Variable {
-	b.subqueries++
-	return b.variable("subquery" + strconv.Itoa(b.subqueries))
 }
 
 // subplan adds a node for a subquery.

@@ -227,60 +227,6 @@ func own(n Node) []*ast.Variable {
 	return nil
 }
 
-// reads gives the variables that a node needs from below it.
-func (b *builder) reads(n Node) varSet {
-	out := varSet{}
-	eachExpr(n, func(e ast.Expr) { b.addReads(out, e) })
-	if c, ok := n.(*Collect); ok {
-		out.add(c.Gather...)
-	}
-	for _, p := range plansOf(n) {
-		out.union(b.planReads(p))
-	}
-	for _, v := range slices.Concat(sets(n), own(n)) {
-		delete(out, v)
-	}
-	return out
-}
-
-// addReads is addUses for expressions whose subqueries have been planned.
-func (b *builder) addReads(out varSet, e ast.Expr) {
-	var mine varSet
-	found := varSet{}
-	ast.Walk(e, func(x ast.Expr) bool {
-		switch x := x.(type) {
-		case *ast.Ref:
-			found.add(x.Var)
-		case *ast.Expansion:
-			mine = mine.with(x.Current, x.Element)
-		case *ast.Subquery:
-			if p := b.inline[x]; p != nil {
-				found.union(b.planReads(p))
-				return false
-			}
-		}
-		return true
-	})
-	for v := range found {
-		if !mine[v] {
-			out[v] = true
-		}
-	}
-}
-
-// planReads gives the variables that a plan within another one needs from outside.
-func (b *builder) planReads(p *Plan) varSet {
-	out, mine := varSet{}, varSet{}
-	for _, n := range p.nodes {
-		out.union(b.reads(n))
-		mine.add(sets(n)...)
-	}
-	for v := range mine {
-		delete(out, v)
-	}
-	return out
-}
-
 // cloneNode copies a node so that rewriting the copy leaves the node as it is. Expressions are shared: they are never
 // changed in place.
 func cloneNode(n Node) Node {

@@ -138,7 +138,7 @@ func build(t *testing.T, text string, change func(*Config)) *Plan {
 // wellFormed checks that each variable is set before it is read, and that numbers of nodes and variables are unique.
 func wellFormed(t *testing.T, text string, p *Plan) {
 	t.Helper()
-	b := &builder{inline: p.Inline}
+	b := &dataflow{inline: p.Inline}
 	ids, numbers := map[int]bool{}, map[int]string{}
 	var visit func(p *Plan, have varSet)
 	visit = func(sub *Plan, outside varSet) {

@@ -7,43 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// visit calls f for every expression of nodes and of all plans within them; f says whether to go deeper.
-func (b *builder) visit(list []Node, f func(ast.Expr) bool) {
-	for _, n := range list {
-		eachExpr(n, func(e ast.Expr) {
-			ast.Walk(e, func(x ast.Expr) bool {
-				if s, ok := x.(*ast.Subquery); ok && b.inline[s] != nil {
-					b.visit(b.inline[s].nodes, f)
-					return false
-				}
-				return f(x)
-			})
-		})
-		for _, p := range plansOf(n) {
-			b.visit(p.nodes, f)
-		}
-	}
-}
-
-// rewriteAll puts what f gives in place of expressions, from the leaves up, in nodes and all plans within them.
-func (b *builder) rewriteAll(list []Node, f func(ast.Expr) ast.Expr) {
-	for _, n := range list {
-		edit(n, func(e ast.Expr) ast.Expr {
-			ast.Walk(e, func(x ast.Expr) bool {
-				if s, ok := x.(*ast.Subquery); ok && b.inline[s] != nil {
-					b.rewriteAll(b.inline[s].nodes, f)
-					return false
-				}
-				return true
-			})
-			return rewrite(e, f)
-		})
-		for _, p := range plansOf(n) {
-			b.rewriteAll(p.nodes, f)
-		}
-	}
-}
-
 // inlineSubqueries makes FOR x IN (FOR ...) a loop within the loop.
 func inlineSubqueries(b *builder, p *Plan) bool {
 	changed := false
@@ -213,18 +176,4 @@ func countSubqueries(b *builder, p *Plan) bool {
 		changed = true
 	}
 	return changed
-}
-
-// onlyCounted tells whether an array is read, and only for its length.
-func (b *builder) onlyCounted(list []Node, v *ast.Variable) bool {
-	counted, other := false, false
-	b.visit(list, func(e ast.Expr) bool {
-		if isLength(e, v) {
-			counted = true
-			return false
-		}
-		other = other || isRef(e, v)
-		return !other
-	})
-	return counted && !other
 }
