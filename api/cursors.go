@@ -18,7 +18,7 @@ import (
 // cursor is a query whose rows are not all fetched yet.
 type cursor struct {
 	run         *query.Execution
-	opener      *Call // of a streamed query, which checks its reads against it; nil otherwise
+	opener      *Call // of a streamed query whose first batch did not wait for the level stable; nil otherwise
 	tenant      string
 	batch       int
 	pageBytes   int // of a regional part, whose batches must fit into a message between locations; 0 otherwise
@@ -119,7 +119,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 	b, err := s.fetch(ctx, c, &cu)
 	if err == nil && b.More {
 		kept := cu // only a cursor that outlives the request is allocated
-		if r.Options.Stream {
+		if r.Options.Stream && !c.stable {
 			kept.opener = c
 		}
 		b.ID, err = s.keepCursor(ctx, c, &kept, r.TTL)
@@ -202,9 +202,6 @@ const pageFetchRows = 8
 // fetch reads the next batch of a cursor.
 func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error) {
 	b := Batch{More: true}
-	if cu.opener != nil && !cu.opener.stable { // this batch may be the first to read a collection at the level stable
-		defer func() { c.stable = c.stable || cu.opener.stable }()
-	}
 	step, maxBytes := fetchRows, s.limits.Cursors.BatchBytes
 	if cu.pageBytes > 0 {
 		step, maxBytes = pageFetchRows, min(maxBytes, cu.pageBytes)
@@ -232,7 +229,7 @@ func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error)
 		b.Count, b.Counted = cu.run.Count()
 	}
 	b.Stats, b.Warnings, b.Profile = cu.run.Stats(), cu.run.Warnings(), cu.run.Profile()
-	c.saw(c.Fabric.Seen())
+	cu.markRead(c)
 	cu.number++
 	if cu.retry {
 		if b.More {
@@ -241,6 +238,13 @@ func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error)
 		cu.last = b
 	}
 	return b, nil
+}
+
+// markRead records in the call what a batch shows. Once a later batch has read a collection at the level stable, every
+// reply waits, because the wait of the previous one may have failed.
+func (cu *cursor) markRead(c *Call) {
+	c.saw(c.Fabric.Seen())
+	c.stable = c.stable || cu.opener != nil && cu.opener.stable
 }
 
 // NextBatch gives the next rows of a cursor. A number asks for that batch: the one after the last, or the last again.
@@ -268,7 +272,7 @@ func (s *Service) NextBatch(ctx context.Context, c *Call, id, number string) (Ba
 		wanted, err := strconv.Atoi(number)
 		if err == nil && cu.retry && wanted == cu.number {
 			defer h.Return()
-			c.saw(c.Fabric.Seen())
+			cu.markRead(c)
 			return cu.last, nil
 		}
 		if err != nil || wanted != cu.number+1 || cu.retry && !cu.last.More {

@@ -184,7 +184,11 @@ func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind val
 		c.work.Budget = permit.Account
 	}
 	if m.Cursor != "" {
-		return s.NextBatch(ctx, c, m.Cursor, "")
+		awaited := c.stable // by the first page
+		if b, err = s.NextBatch(ctx, c, m.Cursor, ""); err == nil && c.stable && !awaited {
+			err = s.awaitDurability(ctx, c, false)
+		}
+		return b, err
 	}
 	b, err = s.Query(ctx, c, &QueryRequest{Text: m.Text, Bind: bind, Options: m.Options, BatchSize: scatter.PageRows, TTL: m.TTL, worker: m.Worker, member: m})
 	if err == nil && c.needsOthers() {

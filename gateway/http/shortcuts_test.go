@@ -52,3 +52,19 @@ func TestStreamedQueryOutlivesItsRequest(t *testing.T) {
 	}
 	t.Error("the last row is missing")
 }
+
+func TestRepeatedBatchWaitsForLateStableRead(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"late","consistency":"stable"}`)
+	w.good(202, "POST", base+"/document/late", `{"_key":"8000","n":7}`)
+	first := w.good(201, "POST", base+"/cursor",
+		`{"query":"FOR i IN 1..8000 RETURN DOCUMENT(CONCAT(i < 8000 ? 'none/' : 'late/', i)).n","batchSize":4000,"stream":true,"allowRetry":true}`)
+	second := base + "/cursor/" + field(t, first, "id").Str() + "/2"
+	w.unmet.Store(away)
+	for range 2 {
+		w.bad(504, 30004, "POST", second, "")
+	}
+	w.unmet.Store(nil)
+	w.good(200, "POST", second, "")
+}
