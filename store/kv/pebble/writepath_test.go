@@ -38,28 +38,38 @@ func wantValue(t *testing.T, r kv.Reader, key []byte, want string) {
 	}
 }
 
-func TestSortedBatchesKeepTheirEffect(t *testing.T) {
+// awaitFilter looks up an absent key until its space has a filter.
+func awaitFilter(t *testing.T, db *DB, absent []byte) {
+	for !db.filters.Absent(absent) {
+		wantValue(t, db, absent, "")
+		runtime.Gosched()
+	}
+}
+
+func TestSortedBatchesAndFilteredReadsMatchAModel(t *testing.T) {
 	t.Parallel()
 	db, rng := openInMemory(t), rand.New(rand.NewPCG(1, 2))
+	keyOf := func(i byte) []byte { return append([]byte("one space:"), i) }
+	awaitFilter(t, db, keyOf(0))
 	var want [20]string
 	for range 100 {
 		applyBatch(t, db, func(b kv.Batch) {
 			for i := range 50 {
 				switch key, kind := byte(rng.IntN(len(want))), rng.IntN(100); {
 				case kind == 0:
-					b.DeleteRange([]byte{0}, []byte{key})
+					b.DeleteRange(keyOf(0), keyOf(key))
 					clear(want[:key])
 				case kind < 30:
-					b.Delete([]byte{key})
+					b.Delete(keyOf(key))
 					want[key] = ""
 				default:
 					want[key] = fmt.Sprint(i)
-					b.Set([]byte{key}, []byte(want[key]))
+					b.Set(keyOf(key), []byte(want[key]))
 				}
 			}
 		})
 		for key, value := range want {
-			wantValue(t, db, []byte{byte(key)}, value)
+			wantValue(t, db, keyOf(byte(key)), value)
 		}
 	}
 }
@@ -72,10 +82,7 @@ func TestKeyFilterHidesNothing(t *testing.T) {
 	snapshot := db.Snapshot()
 	defer snapshot.Close()
 	applyBatch(t, db, func(b kv.Batch) { b.Delete(deleted) })
-	for !db.filters.Absent(later) {
-		wantValue(t, db, later, "")
-		runtime.Gosched()
-	}
+	awaitFilter(t, db, later)
 	applyBatch(t, db, func(b kv.Batch) { b.Set(later, []byte("3")) })
 	wantValue(t, db, old, "1")
 	wantValue(t, snapshot, deleted, "2")
