@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,6 +56,7 @@ type guard struct {
 	log      atomic.Pointer[file] // the newest one
 	manifest atomic.Pointer[file] // the newest one
 	purges   atomic.Int32         // while there are any, logs are not reused, because they would keep old records
+	load     writeLoad
 	reserved reservations
 	// lastWrite is the monotonic time at which a write or a sync last succeeded.
 	lastWrite atomic.Int64
@@ -342,10 +342,11 @@ func (g *guard) Unwrap() vfs.FS { return g.FS }
 // file is a file or directory that was opened on the disk below.
 type file struct {
 	vfs.File
-	g       *guard
-	name    string
-	written atomic.Int64
-	pacer   pacer // of a table, which one goroutine at a time writes
+	g        *guard
+	name     string
+	written  atomic.Int64
+	pacer    pacer // of a table, which one goroutine at a time writes
+	throttle throttle
 }
 
 // do runs a writing operation, or what a dead store does in its place.
@@ -366,8 +367,9 @@ func (f *file) do(op string, run func() error) error {
 func (f *file) Write(p []byte) (n int, err error) {
 	size := len(p)
 	if isTable(f.name) {
-		f.pacer.pace(f.g.clock, runtime.Gosched)
+		f.giveWay()
 	} else {
+		f.g.load.logged(size, f.g.clock.Monotonic())
 		f.g.opening(f.name)
 	}
 	err = f.do("write", func() error {

@@ -168,10 +168,16 @@ func (o Options) listener(d *DB) *pebble.EventListener {
 		},
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { d.stalls.Add(1) },
 		WALCreated:      func(pebble.WALCreateInfo) { d.rotated.Store(true) },
-		FlushEnd:        func(i pebble.FlushInfo) { room(i.Err) },
+		FlushEnd: func(i pebble.FlushInfo) {
+			d.guard.load.flushBacklog.Add(1)
+			room(i.Err)
+		},
 		CompactionEnd: func(i pebble.CompactionInfo) {
 			if room(i.Err); i.Err == nil {
 				d.backoff.reset()
+			}
+			if i.Err == nil && len(i.Input) > 0 && i.Input[0].Level == 0 && i.Output.Level > 0 {
+				d.guard.load.flushBacklog.Store(0)
 			}
 		},
 	}

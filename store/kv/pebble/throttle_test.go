@@ -1,0 +1,34 @@
+package pebble
+
+import (
+	"testing"
+	"time"
+)
+
+func TestTableWriterSleepsOnlyWhileItKeepsUp(t *testing.T) {
+	t.Parallel()
+	const start, written = time.Hour, 1 << 20
+	for name, c := range map[string]struct {
+		logged  int
+		after   time.Duration
+		backlog int64
+		want    bool
+	}{
+		"beside light writes": {1000, burstLength, 0, true},
+		"within a burst":      {1000, burstLength / 2, 0, false},
+		"without commits":     {1000, 2 * commitWindow, 0, false},
+		"beside heavy writes": {written / 2, burstLength, 0, false},
+		"behind the flushes":  {1000, burstLength, maxFlushBacklog + 1, false},
+	} {
+		var load writeLoad
+		var table throttle
+		load.logged(100*written, 0)
+		table.sleeps(&load, 0, start)
+		table.resume(start)
+		load.logged(c.logged, start)
+		load.flushBacklog.Store(c.backlog)
+		if got := table.sleeps(&load, written, start+c.after); got != c.want {
+			t.Errorf("%s: sleeps is %v, want %v", name, got, c.want)
+		}
+	}
+}
