@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -87,7 +86,7 @@ func (b *balancer) measure() (machines []balance.Machine) {
 		b.busy.Store(name, m.Busy)
 		machines = append(machines, m)
 	}
-	add(n.cfg.Machine.Name, runtime.GOMAXPROCS(0), n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all()))
+	add(n.cfg.Machine.Name, usableCores(), n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all()))
 	for name, l := range b.delegator.available() {
 		add(name, l.cores, *l.load.Load())
 	}

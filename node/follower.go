@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"runtime"
 	"sync"
 	"time"
 
@@ -56,7 +55,7 @@ func (f *follower) start(ctx context.Context) error {
 	followQueryProperties(&n.web.service.Offload.Properties, f.Owner)
 	f.handleOwner()
 	f.Owner.Start()
-	reply, err := rpc.CallJSON[attachReply](ctx, f.Owner, callAttach, attachRequest{n.cfg.Machine.Name, n.cfg.Machine.featureLevel(), runtime.GOMAXPROCS(0)})
+	reply, err := rpc.CallJSON[attachReply](ctx, f.Owner, callAttach, attachRequest{n.cfg.Machine.Name, n.cfg.Machine.featureLevel(), usableCores()})
 	if err == nil {
 		err = f.readIndex.Do(ctx)
 	}

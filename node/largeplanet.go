@@ -19,7 +19,6 @@ const (
 	largeMemtableBytes     = 2 << 20
 	largeMemtables         = 2 // flushes wait long for a processor, so every store would fill all its memtables
 	largeRecentKeys        = 4096
-	largeMinThreads        = 4 // minimum; with one thread per core, cores idle during a thousand syncs a second
 	largeTailBytes         = 512 << 10
 	largeHeapBytes         = 35 << 19 // heap per location under steady writes
 	largeMinLocations      = 200      // the memory limit fits at least this many locations, which leaves room for demos and functions
@@ -43,8 +42,8 @@ func tuneProcess(locations int) {
 		current := debug.SetMemoryLimit(-1) // a container may have lowered it
 		debug.SetMemoryLimit(min(current, int64(max(locations, largeMinLocations))*largeHeapBytes))
 	}
-	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < largeMinThreads {
-		runtime.GOMAXPROCS(largeMinThreads)
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minThreads {
+		runtime.GOMAXPROCS(minThreads)
 	}
 }
 

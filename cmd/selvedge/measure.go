@@ -77,6 +77,7 @@ func (a *app) bench(w bench.Workload, o bench.Options, cpuProfile, allocProfile 
 		defer pprof.StopCPUProfile()
 	}
 	node.PaceGC()
+	node.TuneThreads()
 	o.Functions = a.functions
 	o.Say = func(r bench.Result) { _ = sayResult(a.out, r) }
 	result, err := w.Run(o)

@@ -181,6 +181,7 @@ func (a *app) serveCommand() *cobra.Command {
 			cfg.Logger, cfg.FunctionCommand = newLogger(a.err, cfg.Log), a.functions
 			node.LimitHeap(resources.Container, cfg.Logger)
 			node.PaceGC()
+			node.TuneThreads()
 			return a.serve(cmd.Context(), cfg)
 		},
 	}
