@@ -16,7 +16,7 @@ type follower interface {
 }
 
 // silenceThresholdMs is how long a location must be silent to be reported as delaying feeds at the level stable.
-const silenceThresholdMs = 10_000
+const silenceThresholdMs = replication.MaxIdleAgeMs
 
 // HeldUpBy lists the silent locations for which a feed at the level stable is waiting.
 func (s *Service) HeldUpBy(ctx context.Context, c *Call, f *Feed) []string {

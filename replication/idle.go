@@ -15,6 +15,10 @@ const (
 	freshnessWindow    = 600_000 // for which a read with bounded staleness keeps the heartbeats going, so that the next one need not ask
 )
 
+// MaxIdleAgeMs is how old the copy of a healthy member's log can be in an idle fabric. A report proves freshness only as of the
+// report that it echoes, so the age reaches two intervals and a round trip.
+const MaxIdleAgeMs = 2*idleReportInterval + deafAfter
+
 // suspension is the agreement with one peer to do without heartbeats.
 type suspension struct {
 	wanted         bool  // this location expects nothing from the peer, and has nothing for it

@@ -69,6 +69,16 @@ func TestBoundedStalenessKeepsHeartbeats(t *testing.T) {
 	}
 }
 
+// Feeds at the level stable report a location as silent by this age, which peaks just before a report arrives.
+func TestIdleMemberIsNotSilent(t *testing.T) {
+	t.Parallel()
+	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	w.run(1510 - w.now%5000 + 10_000)
+	if w.ask(w.site("a"), replication.Want{Fresh: true, AgeMs: replication.MaxIdleAgeMs}); len(w.wants) > 0 {
+		t.Error("a healthy member counts as silent")
+	}
+}
+
 func TestIdleFabricWakes(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(24) {
