@@ -204,7 +204,7 @@ quickjs-check:
 		npm ci --no-audit --no-fund --ignore-scripts && node build.mjs && cd '$(CURDIR)' && \
 		diff -rq -x node_modules "$$dir" compute/quickjs/vendor && echo 'compute/quickjs/vendor is what its lock file gives'
 
-# All figures of docs/benchmarks.md; about an hour on a quiet machine.
+# All figures of docs/benchmarks.md; some hours on a quiet machine.
 bench:
 	GO='$(GO)' bench/run.sh
 

@@ -82,6 +82,7 @@ func roleRows() []row {
 		rise("read"),
 		rise("write"),
 		untargeted("Processor time of 1,000 idle fabrics at one location", "thousandths of a core", "go-IdleFabrics/fra", "millicores"),
+		untargeted("the same at each of two locations", "thousandths of a core", "go-IdleFabrics/fra,syd", "millicores"),
 		atMost("Memory of an idle fabric", "KiB", 100, "go-IdleFabrics/fra", "KiB/fabric"),
 	}
 }

@@ -240,7 +240,7 @@ part_permissions() {
 
 part_idle_fabrics() {
 	lengths "$((3 * short)) s"
-	go_bench ./node 'IdleFabrics/^fra$' -test.benchtime 1x -idle.watch "$((3 * short))s"
+	go_bench ./node IdleFabrics -test.benchtime 1x -idle.watch "$((3 * short))s"
 }
 
 # The benchmark logs the samples of each figure as "FILE:LINE: UNIT: [A B C]".

@@ -71,12 +71,12 @@ func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.
 		return nil, err
 	}
 	g.waited = c.Clock.Monotonic() - began
-	r.Store, r.Part = &restarting{Store: r.Store, gather: g, turn: r.Turn}, &query.Part{Checked: plan.Final, NowMs: request.NowMs, Remote: g}
+	r.Store, r.Part = &restartableSource{Store: r.Store, gather: g, turn: r.Turn}, &query.Part{Checked: plan.Final, NowMs: request.NowMs, Remote: g}
 	return g, nil
 }
 
-// restarting asks the regions again when the final part starts over, as it does after a wait for a consistency level.
-type restarting struct {
+// restartableSource asks the regions again when the final part starts over, as it does after a wait for a consistency level.
+type restartableSource struct {
 	rows.Store
 	gather  *Gather
 	turn    rows.Turn
@@ -84,7 +84,7 @@ type restarting struct {
 }
 
 // Snapshot implements rows.Store.
-func (r *restarting) Snapshot(ctx context.Context) (rows.Snapshot, error) {
+func (r *restartableSource) Snapshot(ctx context.Context) (rows.Snapshot, error) {
 	if r.started {
 		r.gather.Close()
 		if err := r.gather.open(ctx, r.turn); err != nil {
