@@ -64,7 +64,9 @@ func (s *session) answered(sent []string, token string) {
 			kept = append(kept, have)
 		}
 	}
-	s.tokens, s.text = append(kept, token), ""
+	if s.tokens, s.text = append(kept, token), ""; len(s.tokens) > mergeAbove {
+		s.tokens = mergeTokens(s.tokens)
+	}
 }
 
 // served notes which location answered a call.

@@ -1,6 +1,6 @@
 // Package session encodes the token that carries what a client has seen to its next request, at this location or another.
 //
-// The text of a token is opaque to clients:
+// The text of a token is opaque to applications. The two clients read it to merge tokens:
 //
 //	base64url of
 //	+---------+----------+-- per fabric --------------------------------+
@@ -221,7 +221,7 @@ func mergeSection(all []section, item section) []section {
 
 // maxTokens is how many tokens one request may carry: a client that ran calls at once holds several, none of
 // which covers the others.
-const maxTokens = 16
+const maxTokens = 256
 
 func parseToken(text string) ([]section, error) {
 	bad := func(reason string) ([]section, error) {

@@ -1,0 +1,111 @@
+package client
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"maps"
+	"slices"
+)
+
+// A burst of calls leaves a session with one token for each, and a location takes only so many. So the client merges them as a
+// location would: it keeps the latest time of each origin in each fabric. Package api/session defines the format.
+const (
+	mergeAbove         = 4 // tokens
+	plainTokenVersion  = 1
+	packedTokenVersion = 2
+	maxTokenSections   = 9
+	maxSectionRows     = 256
+	timeCountBits      = 16 // a time is milliseconds followed by a count
+)
+
+type tokenRow struct{ fabric, origin, time uint64 }
+
+// mergeTokens returns fewer tokens with the same meaning. Those that it cannot read stay as they are.
+func mergeTokens(tokens []string) (merged []string) {
+	var fabrics []uint64
+	times := map[uint64]map[uint64]uint64{}
+	for _, token := range tokens {
+		rows, ok := decodeToken(token)
+		if !ok {
+			merged = append(merged, token)
+			continue
+		}
+		for _, r := range rows {
+			if times[r.fabric] == nil {
+				fabrics, times[r.fabric] = append(fabrics, r.fabric), map[uint64]uint64{}
+			}
+			times[r.fabric][r.origin] = max(times[r.fabric][r.origin], r.time)
+		}
+	}
+	var sections [][]byte
+	for _, fabric := range fabrics {
+		for origins := range slices.Chunk(slices.Sorted(maps.Keys(times[fabric])), maxSectionRows) {
+			section := binary.AppendUvarint(binary.BigEndian.AppendUint64(nil, fabric), uint64(len(origins)))
+			for _, origin := range origins {
+				section = binary.AppendUvarint(binary.AppendUvarint(section, origin), times[fabric][origin])
+			}
+			sections = append(sections, section)
+		}
+	}
+	return appendTokens(merged, sections)
+}
+
+// appendTokens packs encoded sections into tokens.
+func appendTokens(tokens []string, sections [][]byte) []string {
+	const fullBytes = 4096 // one more section keeps a token below the 16 KiB that a location reads
+	for len(sections) > 0 {
+		raw := []byte{plainTokenVersion, 0}
+		for ; len(sections) > 0 && raw[1] < maxTokenSections && len(raw) < fullBytes; raw[1]++ {
+			raw, sections = append(raw, sections[0]...), sections[1:]
+		}
+		tokens = append(tokens, base64.RawURLEncoding.EncodeToString(raw))
+	}
+	return tokens
+}
+
+func decodeToken(token string) (rows []tokenRow, ok bool) {
+	raw, err := base64.RawURLEncoding.DecodeString(token)
+	r := tokenReader{rest: raw}
+	version := r.uvarint()
+	if err != nil || version != plainTokenVersion && version != packedTokenVersion {
+		return nil, false
+	}
+	for sections := r.uvarint(); sections > 0 && !r.failed; sections-- {
+		row, count := tokenRow{fabric: r.fixed()}, r.uvarint()
+		var newestMs uint64
+		if version == packedTokenVersion && count > 0 {
+			newestMs = r.fixed() >> timeCountBits
+		}
+		for ; count > 0 && !r.failed; count-- {
+			if version == plainTokenVersion {
+				row.origin, row.time = r.uvarint(), r.uvarint()
+			} else {
+				row.origin += r.uvarint()
+				age := r.uvarint() // its lowest bit says that a count follows
+				if row.time = (newestMs - age>>1) << timeCountBits; age&1 != 0 {
+					row.time |= r.uvarint()
+				}
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows, !r.failed && len(r.rest) == 0
+}
+
+type tokenReader struct {
+	rest   []byte
+	failed bool
+}
+
+func (r *tokenReader) uvarint() uint64 {
+	v, n := binary.Uvarint(r.rest)
+	r.rest, r.failed = r.rest[max(n, 0):], r.failed || n <= 0
+	return v
+}
+
+func (r *tokenReader) fixed() uint64 {
+	var b [8]byte
+	n := copy(b[:], r.rest)
+	r.rest, r.failed = r.rest[n:], r.failed || n < len(b)
+	return binary.BigEndian.Uint64(b[:])
+}

@@ -1,0 +1,53 @@
+package client
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	server "github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/clock"
+)
+
+// TestBurstOfCallsLeavesFewTokens answers calls that all carried no token, and lets the server's parser read the session.
+func TestBurstOfCallsLeavesFewTokens(t *testing.T) {
+	t.Parallel()
+	for _, size := range []struct{ fabrics, origins int }{{1, 1}, {40, 3}, {6, 300}} {
+		random := rand.New(rand.NewPCG(1, 2))
+		var s session
+		want := map[string]clock.Vector{}
+		for range 200 {
+			var seen clock.Vector
+			for range size.origins {
+				seen.Raise(clock.Origin(1+random.IntN(size.origins)), clock.TimeOf(1_800_000_000_000+random.Int64N(9000))+clock.Time(random.IntN(3)))
+			}
+			name := fmt.Sprint("f", random.IntN(size.fabrics))
+			want[name] = want[name].Max(seen)
+			s.answered(nil, server.Token("demo", name, seen))
+		}
+		if len(s.tokens) > 8 {
+			t.Errorf("%+v: %d tokens", size, len(s.tokens))
+		}
+		for name := range want {
+			if got, _, err := server.Parse(s.header(), "demo", name); err != nil || !got.Equal(want[name]) {
+				t.Fatalf("%+v: the session has seen %s of %s, want %s: %v", size, got, name, want[name], err)
+			}
+		}
+	}
+}
+
+func FuzzMergeTokens(f *testing.F) {
+	f.Add(server.Token("demo", "f", clock.Vector{}.With(1, 1<<50)))
+	f.Add("AwA")
+	f.Add("AgH_")
+	f.Fuzz(func(t *testing.T, token string) {
+		once := mergeTokens([]string{token})
+		if _, known := decodeToken(token); !known && !slices.Equal(once, []string{token}) {
+			t.Errorf("an unknown token became %q", once)
+		}
+		if twice := mergeTokens(once); !slices.Equal(once, twice) {
+			t.Errorf("%q became %q", once, twice)
+		}
+	})
+}
