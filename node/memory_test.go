@@ -20,7 +20,7 @@ func TestContainerLowersOnlyDefaults(t *testing.T) {
 	if l := load(128*mib, "SELVEDGE_LIMITS_CACHE=256MiB"); l.Cache != 256*mib {
 		t.Errorf("a configured cache has %d bytes", l.Cache)
 	}
-	for _, container := range []int64{0, 2048 * mib} {
+	for _, container := range []int64{0, 4096 * mib} {
 		if l := load(container); l != DefaultConfig().Limits {
 			t.Errorf("in %d bytes: %+v", container, l)
 		}

@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -133,4 +134,26 @@ func (d *DB) KeyedGroups() ([]string, error) {
 		return nil, mark(err)
 	}
 	return d.encryption.ring.Groups(), nil
+}
+
+// DeleteGroups adds the deletion of all present keys in [lower, upper) to a batch, with one range for each group that has any. A single
+// range would be split at every possible group, and each piece would get a table and a data key.
+func (d *DB) DeleteGroups(b kv.Batch, lower, upper []byte) error {
+	it, err := d.Scan(lower, upper)
+	if err != nil {
+		return err
+	}
+	for found := it.Next(); found; {
+		var end []byte
+		if d.groups != nil {
+			_, end = d.groups(it.Key())
+		}
+		if end == nil || bytes.Compare(end, upper) >= 0 {
+			b.DeleteRange(it.Key(), upper)
+			break
+		}
+		b.DeleteRange(it.Key(), end)
+		found = it.SeekGE(end)
+	}
+	return it.Close()
 }
