@@ -95,7 +95,7 @@ func (i tableInfo) Size() int64 { return i.size }
 // Forget immediately removes all keys in [lower, upper) from the store's tables and snapshots, and destroys their data key. The
 // range must be one group that is no longer read or written. Forget does nothing in a plain store.
 func (d *DB) Forget(lower, upper []byte) error {
-	if d.encryption.ring == nil || d.groups == nil {
+	if d.encryption.ring == nil || d.Groups == nil {
 		return nil
 	}
 	if err := d.enter(); err != nil {
@@ -114,7 +114,7 @@ func (d *DB) Forget(lower, upper []byte) error {
 	if err != nil {
 		return mark(err)
 	}
-	group, _ := d.groups(lower)
+	group, _ := d.Groups(lower)
 	return d.encryption.ring.Forget(group)
 }
 
@@ -136,17 +136,17 @@ func (d *DB) KeyedGroups() ([]string, error) {
 	return d.encryption.ring.Groups(), nil
 }
 
-// DeleteGroups adds the deletion of all present keys in [lower, upper) to a batch, with one range for each group that has any. A single
+// Delete adds the deletion of a store's keys in [lower, upper) to a batch, with one range for each group that has any. A single
 // range would be split at every possible group, and each piece would get a table and a data key.
-func (d *DB) DeleteGroups(b kv.Batch, lower, upper []byte) error {
-	it, err := d.Scan(lower, upper)
+func (g Groups) Delete(from kv.Reader, b kv.Batch, lower, upper []byte) error {
+	it, err := from.Scan(lower, upper)
 	if err != nil {
 		return err
 	}
 	for found := it.Next(); found; {
 		var end []byte
-		if d.groups != nil {
-			_, end = d.groups(it.Key())
+		if g != nil {
+			_, end = g(it.Key())
 		}
 		if end == nil || bytes.Compare(end, upper) >= 0 {
 			b.DeleteRange(it.Key(), upper)

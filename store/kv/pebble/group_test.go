@@ -19,7 +19,7 @@ func TestDeleteGroupsMakesNoKeysForEmptyGroups(t *testing.T) {
 	if err := db.ApplyUnsynced(fill); err != nil {
 		t.Fatal(err)
 	}
-	if err := db.DeleteGroups(remove, []byte("a2"), []byte("z2")); err != nil {
+	if err := db.Groups.Delete(db, remove, []byte("a2"), []byte("z2")); err != nil {
 		t.Fatal(err)
 	}
 	if err := db.ApplyUnsynced(remove); err != nil {

@@ -115,8 +115,8 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 	if ring != nil {
 		d.encryption.files = encrypted.New(o.FS, ring)
 		if o.Groups != nil && !o.Keys.Plain() {
-			d.groups = o.Groups
-			d.encryption.files.Group(isTable, d.groups.ofTable)
+			d.Groups = o.Groups
+			d.encryption.files.Group(isTable, d.Groups.ofTable)
 		}
 		d.encryption.covers = func(name string) bool { return IsFile(name) || o.Beside != nil && o.Beside(name) }
 	}

@@ -133,7 +133,7 @@ func (o Options) engine(d *DB) *pebble.Options {
 	if o.Shared != nil {
 		e.Cache, e.FileCache = o.Shared.floor.cache, o.Shared.files
 	}
-	e.Experimental.SpanPolicyFunc = d.spaces.spans(d.groups)
+	e.Experimental.SpanPolicyFunc = d.spaces.spans(d.Groups)
 	for i := range e.Levels {
 		e.TargetFileSizes[i] = tableBytes << (i / 2)
 		e.Levels[i].FilterPolicy = bloom.FilterPolicy(10)

@@ -75,8 +75,8 @@ type DB struct {
 	disk       disk.FS // without the guard and without encryption
 	encryption encryption
 	keys       *encrypted.Keys // of the location, nil without any
-	// groups keep the tables of an encrypted store apart, nil when there are none.
-	groups Groups
+	// Groups keep the tables of an encrypted store apart, nil when there are none. They do not change after Open.
+	Groups Groups
 	// onWarning is told of failures in the background.
 	onWarning func(error)
 	discarded []Tail
