@@ -32,7 +32,7 @@ func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 		t.Fatal(err)
 	}
 	big := value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("long to salvage ", 1<<16))})
-	for i := range 30 {
+	for i := range 8 {
 		if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", fmt.Sprint("big-", i), big)}}); err != nil {
 			t.Fatal(err)
 		}

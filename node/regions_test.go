@@ -27,6 +27,8 @@ func TestRegions(t *testing.T) {
 	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
 	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
 	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
+	// The calls of this one to the anchor have a deadline, which the load of all others can exceed.
+	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
 	run("settings", regionsSettings)
 	run("routing", regionsRouting)
 	run("spread", regionsSpread)
@@ -35,7 +37,6 @@ func TestRegions(t *testing.T) {
 	run("compute rows", regionsDerivedRows)
 	run("compute functions", regionsFunctions)
 	run("compute subjects", regionsRunnersAndSubjects)
-	run("apply", regionsApply)
 	run("openapi", regionsOpenAPI)
 	run("calls", regionsCalls)
 	run("definitions", regionsDefinitions)
