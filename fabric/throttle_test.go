@@ -9,8 +9,10 @@ func TestThrottledWritersAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAdmission(1)
-		for a.throttle.Take(1, 1) == nil && a.throttle.Take(1, 1) == nil {
-			a.throttle.Compacted([]uint32{1}, 1)
+		for written := 1; a.throttle.Take(1, 1) == nil; written++ {
+			if written%2 == 0 { // compaction runs at half the rate of the writes
+				a.throttle.Compacted([]uint32{1}, 1)
+			}
 		}
 		admitted := make(chan bool)
 		go func() { admitted <- a.takeTokens(t.Context(), 1, 1, nil) }()
