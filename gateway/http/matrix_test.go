@@ -359,9 +359,19 @@ func (m *matrix) apart(o *openapi.Operation, s *sample, p *party) {
 		m.t.Errorf("%s\n\tis for who runs the planet alone", what)
 	}
 	if now := m.picture(); now != before {
-		m.t.Errorf("%s\n\thas changed this one:\n\t%s\n\t%s", what, before, now)
+		m.t.Errorf("%s\n\thas changed this one:\n\t%s", what, firstDifference(before, now))
 	}
 	m.seen = m.committed()
+}
+
+// firstDifference shows where two long texts part, because a log may be cut before that place.
+func firstDifference(a, b string) string {
+	i := 0
+	for i < len(a) && i < len(b) && a[i] == b[i] {
+		i++
+	}
+	from := max(i-200, 0)
+	return fmt.Sprintf("%.40s\n\t%.400s\n\t%.400s", a[strings.LastIndex(a[:i], "\n")+1:], a[from:], b[from:])
 }
 
 // picture is what the tenant of the matrix has.

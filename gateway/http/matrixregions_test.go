@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -102,10 +103,17 @@ func TestReadMatrixInRegions(t *testing.T) {
 func TestMatrixOfWritesInRegions(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
+	w.settles.Store(true)
 	w.placeShop()
 	m := matrixIn(w.world, slices.DeleteFunc(parties(), func(p *party) bool {
 		return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
 	}))
+	// An activation in the background would look like the effect of a request.
+	for deadline := time.Now().Add(time.Minute); strings.Contains(m.picture(), `"state":"pending"`); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("promises are still pending:", m.quiet("GET", base+"/collection", "").Body)
+		}
+	}
 	for _, o := range openapi.All() {
 		writes := o.Right == operation.Write || o.Right == operation.Admin && o.Transaction == operation.TxJoined
 		if !writes || !o.Data || !o.Regional.TakesRegion() || o.Regional == operation.ByPath || o.Path == "" {
