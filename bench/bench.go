@@ -230,7 +230,7 @@ func planned(rate int, duration time.Duration) int64 {
 // openLoop starts calls at a rate, whether or not earlier ones have answered, and tells each its planned time.
 func openLoop(rate int, duration time.Duration, work func(i int64, planned time.Time)) {
 	const slots = 4096 // calls under way at once; beyond it the loop itself waits, which the planned times show
-	gate := make(chan struct{}, slots)
+	calls, workers := make(chan func()), 0
 	var group sync.WaitGroup
 	var waker hrtimer.Waker // a late start would count as latency
 	defer waker.Close()
@@ -244,11 +244,22 @@ func openLoop(rate int, duration time.Duration, work func(i int64, planned time.
 			waker.After(ahead)
 			<-timer.C
 		}
-		gate <- struct{}{}
-		group.Go(func() {
-			defer func() { <-gate }()
-			work(i, planned)
-		})
+		call := func() { work(i, planned) }
+		select {
+		case calls <- call: // workers are reused like connections, because a new goroutine first has to grow its stack
+		default:
+			if workers == slots {
+				calls <- call
+				continue
+			}
+			workers++
+			group.Go(func() {
+				for ; call != nil; call = <-calls {
+					call()
+				}
+			})
+		}
 	}
+	close(calls)
 	group.Wait()
 }

@@ -31,7 +31,7 @@ build() {
 	local part need
 	if [ -z "${PROGRAM:-}" ]; then
 		PROGRAM=bin/selvedge
-		"$go" build -trimpath -ldflags '-s -w' -o "$PROGRAM" ./cmd/selvedge
+		CGO_ENABLED=0 "$go" build -trimpath -pgo cmd/selvedge/release.pgo -ldflags '-s -w' -o "$PROGRAM" ./cmd/selvedge
 	fi
 	PROGRAM=$(realpath -e "$PROGRAM")
 	[ "$mode" != --report ] && [ -z "${BENCH_BUILT:-}" ] || return 0

@@ -44,7 +44,7 @@ func (t target) environment() []string {
 	return []string{"GOOS=" + t.os, "GOARCH=" + t.arch, "CGO_ENABLED=0"}
 }
 
-// build compiles the program as `make` does and returns its file.
+// build compiles the program with profile-guided optimisation, which `make` omits because it is slow, and returns its file.
 func build(ctx context.Context, t target, work string) (string, error) {
 	commit, err := output(ctx, nil, "git", "describe", "--tags", "--always", "--dirty")
 	if err != nil {
@@ -52,7 +52,7 @@ func build(ctx context.Context, t target, work string) (string, error) {
 	}
 	file := filepath.Join(work, "selvedge-"+t.os+"-"+t.arch)
 	fmt.Printf("building for %s/%s\n", t.os, t.arch)
-	_, err = output(ctx, t.environment(), "go", "build", "-trimpath", "-ldflags", "-s -w -X main.version="+commit, "-o", file, "./cmd/selvedge")
+	_, err = output(ctx, t.environment(), "go", "build", "-trimpath", "-pgo", "cmd/selvedge/release.pgo", "-ldflags", "-s -w -X main.version="+commit, "-o", file, "./cmd/selvedge")
 	return file, err
 }
 
