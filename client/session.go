@@ -16,6 +16,7 @@ type session struct {
 	mu     sync.Mutex
 	tokens []string // guarded by mu; never changed in place
 	text   string   // the joined tokens, or empty if they have changed; guarded by mu
+	frozen int      // how many leading tokens are left out of merges; guarded by mu
 	at     string   // location of the newest answer; guarded by mu
 }
 
@@ -45,7 +46,7 @@ func (s *session) set(text string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tokens, s.text = tokens, ""
+	s.tokens, s.text, s.frozen = tokens, "", 0
 }
 
 // answered replaces what the request carried by what its answer says.
@@ -58,14 +59,28 @@ func (s *session) answered(sent []string, token string) {
 	if len(s.tokens) == 1 && s.tokens[0] == token {
 		return
 	}
-	kept := make([]string, 0, len(s.tokens)+1)
-	for _, have := range s.tokens {
+	kept, frozen := make([]string, 0, len(s.tokens)+1), s.frozen
+	for i, have := range s.tokens {
 		if have != token && !slices.Contains(sent, have) {
 			kept = append(kept, have)
+		} else if i < frozen {
+			s.frozen--
 		}
 	}
-	if s.tokens, s.text = append(kept, token), ""; len(s.tokens) > mergeAbove {
-		s.tokens = mergeTokens(s.tokens)
+	if s.tokens, s.text = append(kept, token), ""; len(s.tokens)-s.frozen > mergeAbove {
+		s.merge()
+	}
+}
+
+// merge leaves the result of an earlier merge unchanged until an answer replaces it. Otherwise no answer of a busy client would match
+// it, and the rows that a location has dropped would stay in the session.
+func (s *session) merge() {
+	if len(s.tokens) > maxTokens {
+		s.frozen = 0
+	}
+	s.tokens = slices.Concat(s.tokens[:s.frozen], mergeTokens(s.tokens[s.frozen:]))
+	if s.frozen == 0 {
+		s.frozen = min(len(s.tokens), mergeAbove)
 	}
 }
 
@@ -90,6 +105,6 @@ func (s *session) forget(at string) bool {
 	if len(s.tokens) == 0 || s.at == at {
 		return false
 	}
-	s.tokens, s.text = nil, ""
+	s.tokens, s.text, s.frozen = nil, "", 0
 	return true
 }

@@ -10,7 +10,8 @@ import (
 // A burst of calls leaves a session with one token for each, and a location takes only so many. So the client merges them as a
 // location would: it keeps the latest time of each origin in each fabric. Package api/session defines the format.
 const (
-	mergeAbove         = 4 // tokens
+	mergeAbove         = 4  // tokens
+	maxTokens          = 12 // a location takes 16
 	plainTokenVersion  = 1
 	packedTokenVersion = 2
 	maxTokenSections   = 9

@@ -26,7 +26,7 @@ func TestBurstOfCallsLeavesFewTokens(t *testing.T) {
 			want[name] = want[name].Max(seen)
 			s.answered(nil, server.Token("demo", name, seen))
 		}
-		if len(s.tokens) > 8 {
+		if len(s.tokens) > maxTokens {
 			t.Errorf("%+v: %d tokens", size, len(s.tokens))
 		}
 		for name := range want {
@@ -34,6 +34,24 @@ func TestBurstOfCallsLeavesFewTokens(t *testing.T) {
 				t.Fatalf("%+v: the session has seen %s of %s, want %s: %v", size, got, name, want[name], err)
 			}
 		}
+	}
+}
+
+func TestBusySessionLosesTheRowsThatAnswersDrop(t *testing.T) {
+	t.Parallel()
+	const callers, evicted = 64, 2
+	var s session
+	var inFlight [callers][]string
+	for i := range 4 * callers {
+		seen := clock.Vector{}.With(1, clock.Time(1+i))
+		if i < callers {
+			seen = seen.With(evicted, 7)
+		}
+		s.answered(inFlight[i%callers], server.Token("demo", "f", seen))
+		inFlight[i%callers], _ = s.snapshot()
+	}
+	if got, _, err := server.Parse(s.header(), "demo", "f"); err != nil || !got.Equal(clock.Vector{}.With(1, 4*callers)) {
+		t.Errorf("the session has seen %s: %v", got, err)
 	}
 }
 

@@ -1,6 +1,7 @@
 import { mergeTokens } from './tokens.js'
 
 const mergeAbove = 4
+const maxTokens = 12 // a location takes 16
 
 /**
  * Session holds the tokens that together cover everything that the client has seen. One is enough for sequential calls. Two concurrent
@@ -10,6 +11,7 @@ export class Session {
   tokens: string[] = []
   /** The location of the newest answer. */
   at = ''
+  private frozen: string[] = []
 
   get text(): string {
     return this.tokens.join(',')
@@ -22,7 +24,17 @@ export class Session {
   /** answered replaces the tokens that a request carried with the token of its answer. */
   answered(sent: string[], token: string | null): void {
     if (token) this.tokens = [...this.tokens.filter((have) => have !== token && !sent.includes(have)), token]
-    if (this.tokens.length > mergeAbove) this.tokens = mergeTokens(this.tokens)
+    if (this.tokens.length > mergeAbove) this.merge()
+  }
+
+  /**
+   * merge leaves the result of an earlier merge unchanged until an answer replaces it. Otherwise no answer of a busy client would match
+   * it, and the rows that a location has dropped would stay in the session.
+   */
+  private merge(): void {
+    const frozen = this.tokens.length > maxTokens ? [] : this.frozen.filter((token) => this.tokens.includes(token))
+    this.tokens = [...frozen, ...mergeTokens(this.tokens.filter((token) => !frozen.includes(token)))]
+    this.frozen = frozen.length > 0 ? frozen : this.tokens.slice(0, mergeAbove)
   }
 
   /** elsewhere reports whether the session's newest answer came from another location. */
