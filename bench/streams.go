@@ -264,7 +264,7 @@ func replay(o Options) (r Result, err error) {
 			if err := doRequest(client, http.MethodGet, l.node.URL()+streamsPath+"/messages?limit=1000&after="+after, nil, &page); err != nil {
 				return r, err
 			}
-			at := bytes.LastIndex(page.Bytes(), []byte(`"next":"`))
+			at := bytes.Index(page.Bytes(), []byte(`"next":"`))
 			got := bytes.Count(page.Bytes(), []byte(`"payload":`))
 			if at < 0 || got == 0 {
 				return r, fmt.Errorf("the stream ends after %d of %d messages", n, o.Documents)

@@ -245,7 +245,12 @@ func publication(v value.Value) (m api.StreamMessage, err error) {
 
 // messageList encodes messages for REST. It writes JSON directly because pages are long, with the members in the order of value.AppendJSON.
 func messageList(list []api.StreamMessage) value.Value {
-	text := []byte{'['}
+	const envelopeBytes = 128 // of a usual message, without its payload
+	size := len("[]")
+	for i := range list {
+		size += envelopeBytes + base64.StdEncoding.EncodedLen(len(list[i].Payload))
+	}
+	text := append(make([]byte, 0, size), '[')
 	for i := range list {
 		if i > 0 {
 			text = append(text, ',')
@@ -282,11 +287,19 @@ func appendMessage(dst []byte, m *api.StreamMessage) []byte {
 	if !m.Properties.IsNull() {
 		dst = value.AppendJSON(append(dst, `,"properties":`...), m.Properties)
 	}
-	dst = append(time.UnixMilli(m.Published).UTC().AppendFormat(append(dst, `,"publishedAt":"`...), isoForm), '"')
+	dst = append(appendISOTime(append(dst, `,"publishedAt":"`...), m.Published), '"')
 	if json {
 		dst = value.AppendJSON(append(dst, `,"value":`...), content)
 	}
 	return append(dst, '}')
+}
+
+// appendISOTime appends Unix milliseconds in isoForm. Package time has a fast path only for RFC 3339 without a fixed fraction.
+func appendISOTime(dst []byte, unixMs int64) []byte {
+	at := time.UnixMilli(unixMs).UTC()
+	dst = at.AppendFormat(dst, time.RFC3339)
+	ms := at.Nanosecond() / 1e6
+	return append(dst[:len(dst)-len("Z")], '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
 }
 
 func (q *request) readMessages() error {
