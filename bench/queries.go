@@ -34,8 +34,8 @@ func queries(o Options) (r Result, err error) {
 	r.set("load_seconds", time.Since(began).Seconds())
 	rest()
 	w := queryRun{o: o, s: l.service}
-	// A scan warms the cache of blocks, as in the other databases.
-	if _, _, err := w.run("FOR d IN places FILTER d.score < 0 RETURN 1", value.Object(), 1); err != nil {
+	// Reading each document through the index warms both caches, as pg_prewarm does for PostgreSQL.
+	if _, _, err := w.run("FOR d IN places FILTER d.name > '' LET stored = DOCUMENT(d._id) FILTER stored == null RETURN 1", value.Object(), 1); err != nil {
 		return r, err
 	}
 	if err := w.lookups(); err != nil {

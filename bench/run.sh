@@ -50,6 +50,7 @@ build() {
 run_part() {
 	local part=$1 began=$SECONDS status
 	echo "== $part"
+	sync -f "${BENCH_DIR:-/var/tmp}" # the writes and deletions of earlier parts would delay its syncs
 	export RESULTS=$kept/$part.partial
 	machine >"$RESULTS"
 	# Within a condition, bash would ignore errors in the whole part.

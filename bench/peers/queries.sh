@@ -72,8 +72,6 @@ timed() {
 }
 
 run_postgres() {
-	lookups point "SELECT doc FROM docs WHERE key = 'k' || :k;"
-	lookups indexed "SELECT doc FROM docs WHERE doc->>'name' = 'Place ' || lpad((:k)::text, 9, '0');"
 	timed collect "SELECT doc->>'city', count(*), avg((doc->>'visits')::float8) FROM docs GROUP BY 1"
 	[ -n "${FLIGHTS:-}" ] || return 0
 	timed twohop-recursive "SELECT s.id, (WITH RECURSIVE r(v, d) AS (SELECT s.id, 0 UNION SELECT e.doc->>'_to', r.d + 1 FROM r JOIN routes e ON e.doc->>'_from' = r.v WHERE r.d < 2) SELECT count(DISTINCT v) FROM r WHERE d > 0) FROM starts s" 1
@@ -120,12 +118,12 @@ http_lookups() {
 	[ "${figures[4]}" = 0 ] || { echo "queries over HTTP failed" >&2; exit 1; }
 }
 
-# The server gets a copy of the loaded folder. A scan fills its cache, as pg_prewarm fills PostgreSQL's.
+# The server gets a copy of the loaded folder. Reading each document through the index fills its caches, as pg_prewarm fills PostgreSQL's.
 start_http() {
 	cp -a "$work/selvedge" "$work/http"
 	sync -f "$work"
 	start_cached "$work/http"
-	api POST /cursor '{"query":"FOR d IN places COLLECT AGGREGATE n = SUM(d.visits) RETURN n"}' >/dev/null
+	api POST /cursor '{"query":"FOR d IN places FILTER d.name > \"\" LET stored = DOCUMENT(d._id) FILTER stored == null RETURN 1"}' >/dev/null
 	eventually resting "$location_pid"
 }
 
@@ -144,10 +142,12 @@ wait $!
 rm "$work/documents.jsonl"
 for round in $(seq "$rounds"); do
 	run_in_process
+	run_postgres
 	[ "$round" -gt 1 ] || start_http
 	http_lookups query-point-http _key
+	lookups point "SELECT doc FROM docs WHERE key = 'k' || :k;"
 	http_lookups query-indexed-http name
-	run_postgres
+	lookups indexed "SELECT doc FROM docs WHERE doc->>'name' = 'Place ' || lpad((:k)::text, 9, '0');"
 	run_go_clients
 	run_sqlite
 done
