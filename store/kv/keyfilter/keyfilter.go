@@ -38,8 +38,9 @@ type Set struct {
 	budget   int64
 	current  atomic.Pointer[generation]
 	closed   atomic.Bool
-	building sync.Mutex   // held by the one build that may run, and from Close on
-	writes   sync.RWMutex // shared by running writes, so that a new filter can wait for those that do not know it
+	building sync.Mutex      // held by the one build that may run, and from Close on
+	tooLarge map[Space]int64 // the stored bytes of spaces that overflowed the budget; guarded by building
+	writes   sync.RWMutex    // shared by running writes, so that a new filter can wait for those that do not know it
 
 	mu     sync.Mutex
 	misses [counters]missCount
@@ -58,7 +59,7 @@ type missCount struct {
 
 // New returns a set whose filters take about budget bytes at most.
 func New(source Source, budget int64) *Set {
-	s := &Set{source: source, budget: budget}
+	s := &Set{source: source, budget: budget, tooLarge: map[Space]int64{}}
 	s.dropAll()
 	return s
 }
@@ -122,10 +123,17 @@ func (s *Set) Missed(key []byte) {
 	}
 	go func() {
 		defer s.building.Unlock()
-		if size, err := s.source.Size(space[:], space.End()); err == nil && size <= misses*bytesPerMiss {
-			s.build(space)
-			s.count(space, -misses)
+		size, err := s.source.Size(space[:], space.End())
+		if overflowed, found := s.tooLarge[space]; err != nil || size > misses*bytesPerMiss || found && size >= overflowed/2 {
+			return
 		}
+		used := s.current.Load().bytes
+		before := used.Load()
+		s.build(space)
+		if used.Load()-before > s.budget*3/4 && used.Load() > s.budget { // another attempt would only drop the other filters again
+			s.tooLarge[space] = size
+		}
+		s.count(space, -misses)
 	}()
 }
 

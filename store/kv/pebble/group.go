@@ -105,7 +105,7 @@ func (d *DB) Forget(lower, upper []byte) error {
 	if d.readOnly != nil {
 		return d.readOnly
 	}
-	err := d.db.Flush() // without a flush, Pebble defers the removal
+	err := d.flushNow() // without a flush, Pebble defers the removal
 	if err == nil {
 		write := d.records.BeginWrite(slices.Values([]kv.Operation{{Kind: kv.OpDeleteRange, Key: lower, Value: upper}}))
 		err = d.db.Excise(context.Background(), pebble.KeyRange{Start: lower, End: upper})
@@ -130,7 +130,7 @@ func (d *DB) KeyedGroups() ([]string, error) {
 	if d.readOnly != nil {
 		return nil, d.readOnly
 	}
-	if err := d.db.Flush(); err != nil {
+	if err := d.flushNow(); err != nil {
 		return nil, mark(err)
 	}
 	return d.encryption.ring.Groups(), nil
@@ -139,15 +139,22 @@ func (d *DB) KeyedGroups() ([]string, error) {
 // Delete adds the deletion of a store's keys in [lower, upper) to a batch, with one range for each group that has any. A single
 // range would be split at every possible group, and each piece would get a table and a data key.
 func (g Groups) Delete(from kv.Reader, b kv.Batch, lower, upper []byte) error {
+	if g != nil {
+		if err := g.deleteEach(from, b, lower, upper); !errors.Is(err, kv.ErrCorrupt) {
+			return err
+		}
+	}
+	b.DeleteRange(lower, upper) // reads nothing, so a copy can replace damaged data
+	return nil
+}
+
+func (g Groups) deleteEach(from kv.Reader, b kv.Batch, lower, upper []byte) error {
 	it, err := from.Scan(lower, upper)
 	if err != nil {
 		return err
 	}
 	for found := it.Next(); found; {
-		var end []byte
-		if g != nil {
-			_, end = g(it.Key())
-		}
+		_, end := g(it.Key())
 		if end == nil || bytes.Compare(end, upper) >= 0 {
 			b.DeleteRange(it.Key(), upper)
 			break

@@ -21,6 +21,7 @@ type writeLoad struct {
 	logBytes     atomic.Int64
 	lastCommit   atomic.Int64 // monotonic
 	flushBacklog atomic.Int64
+	flushWaiters atomic.Int32
 }
 
 func (l *writeLoad) logged(bytes int, now time.Duration) {
@@ -43,10 +44,17 @@ func (t *throttle) sleeps(load *writeLoad, written int64, now time.Duration) boo
 	if now < t.burstEnd || now-time.Duration(load.lastCommit.Load()) > commitWindow || load.flushBacklog.Load() > maxFlushBacklog {
 		return false
 	}
-	return written > minLead*(load.logBytes.Load()-t.logBytesAtStart)
+	return load.flushWaiters.Load() == 0 && written > minLead*(load.logBytes.Load()-t.logBytesAtStart)
 }
 
 func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
+
+// flushNow flushes at full speed, because its caller waits.
+func (d *DB) flushNow() error {
+	d.guard.load.flushWaiters.Add(1)
+	defer d.guard.load.flushWaiters.Add(-1)
+	return d.db.Flush()
+}
 
 // giveWay is called before each write to a table.
 func (f *file) giveWay() {
