@@ -15,6 +15,10 @@ func TestOnlyARemoteInsertWithNothingToMergeIsStoredDirectly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	counter, err := crdt.ParseDeclarations(value.Lazy([]byte(`{"a":{"type":"counter"}}`)))
+	if err != nil {
+		t.Fatal(err)
+	}
 	const truncated = 7
 	m := &merging{core: new(Core)}
 	m.core.truncated = map[uint32]clock.Stamp{truncated: {}}
@@ -24,6 +28,7 @@ func TestOnlyARemoteInsertWithNothingToMergeIsStoredDirectly(t *testing.T) {
 	}
 	for name, d := range map[string]*writing{
 		"a record":     {collection: plain, old: []byte{0}},
+		"a counter":    {collection: &schema.Collection{CRDT: counter}},
 		"a truncation": {collection: &schema.Collection{Number: truncated}},
 		"a reference":  {collection: &schema.Collection{ReferencedBy: []*schema.ForeignKey{{}}}},
 	} {

@@ -8,9 +8,11 @@ import (
 	sessiontoken "github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
 // stableToken waits until all that a place has is stable, and returns the rows in the token of a read there.
@@ -37,7 +39,8 @@ func TestEvictedLocationServesNoNewerSession(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		// A slowDisk would sleep under a mutex, which stops the bubble's clock.
-		c := newCompanyOn(t, 1, func() kv.DB { return memory.New(memory.Options{}) }, "fra", "syd", "tok", "sao", "nyc")
+		records := recordcache.New(recordCacheBytes, layout.DocumentKeys{})
+		c := newCompanyOn(t, 1, func() kv.DB { return memory.New(memory.Options{Records: records}) }, "fra", "syd", "tok", "sao", "nyc")
 		fra, syd, tok, sao, nyc := c.places[0], c.places[1], c.places[2], c.places[3], c.places[4]
 		if _, err := fra.fabric.CreateCollection(within(t), fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection}, nil); err != nil {
 			t.Fatal(err)

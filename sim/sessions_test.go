@@ -73,7 +73,7 @@ type sight struct {
 const sessionFabric = "company"
 
 func newCompany(t *testing.T, seed uint64, names ...string) *company {
-	return newCompanyOn(t, seed, func() kv.DB { return slowDisk{memory.New(memory.Options{Manual: true})} }, names...)
+	return newCompanyOn(t, seed, func() kv.DB { return slowDisk{newDisk()} }, names...)
 }
 
 func newCompanyOn(t *testing.T, seed uint64, newDisk func() kv.DB, names ...string) *company {

@@ -129,7 +129,7 @@ func TestCommitsAreWhole(t *testing.T) {
 	t.Parallel()
 	committed, lost := 0, 0
 	for n := int64(0); ; n++ {
-		db := memory.New(memory.Options{})
+		db := cachedStore()
 		w := worldOver(quietly{t}, db)
 		w.collection(fabric.CollectionSpec{Name: "places"}, fabric.IndexSpec{Name: "by_n", Type: "persistent", Fields: []string{"n"}})
 		w.put("places", "a", `{"n":10}`)
@@ -274,7 +274,7 @@ func TestRevisionsAreRevised(t *testing.T) {
 // TestLimitsOfTransactions goes beyond each.
 func TestLimitsOfTransactions(t *testing.T) {
 	t.Parallel()
-	db := memory.New(memory.Options{})
+	db := cachedStore()
 	w := worldOver(t, db)
 	w.places()
 	small, err := w.store.BeginTx(w.ctx, fabric.TxOptions{MaxBytes: 20_000})
@@ -454,7 +454,7 @@ func TestWhatExpiresBeforeTheCommit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			clock := &ahead{Clock: env.RealClock()}
-			w := worldAt(t, memory.New(memory.Options{}), clock)
+			w := worldAt(t, cachedStore(), clock)
 			w.collection(fabric.CollectionSpec{Name: "sessions", Expires: true}, fabric.IndexSpec{Name: "by_n", Type: "persistent", Fields: []string{"n"}})
 			soon := clock.WallMs()/1000 + 1000
 			w.put("sessions", "gone", `{"expireAt":1000,"n":0}`)
@@ -492,7 +492,7 @@ func TestWhatHadExpiredAndHasNot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			clock := &ahead{Clock: env.RealClock()}
-			w := worldAt(t, memory.New(memory.Options{}), clock)
+			w := worldAt(t, cachedStore(), clock)
 			w.collection(fabric.CollectionSpec{Name: "sessions", Expires: true}, fabric.IndexSpec{Name: "by_n", Type: "persistent", Fields: []string{"n"}})
 			soon := clock.WallMs()/1000 + 1000
 			w.put("sessions", "soon", fmt.Sprintf(`{"expireAt":%d,"n":1}`, soon))

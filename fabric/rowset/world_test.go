@@ -28,7 +28,11 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	return worldOver(t, memory.New(memory.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})}))
+	return worldOver(t, cachedStore())
+}
+
+func cachedStore() *memory.DB {
+	return memory.New(memory.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})})
 }
 
 func worldOver(t testing.TB, db kv.DB) *world {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -109,9 +108,13 @@ func TestMatrixOfWritesInRegions(t *testing.T) {
 		return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
 	}))
 	// An activation in the background would look like the effect of a request.
-	for deadline := time.Now().Add(time.Minute); strings.Contains(m.picture(), `"state":"pending"`); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("promises are still pending:", m.quiet("GET", base+"/collection", "").Body)
+	for _, name := range []string{"_system", "_system.eu", "_system.us"} {
+		f, err := w.Fabric("demo", name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, collection := range shopCollections {
+			f.Promises().AwaitActive(t.Context(), collection)
 		}
 	}
 	for _, o := range openapi.All() {

@@ -132,3 +132,24 @@ func TestFailedLookupsPayForTheScan(t *testing.T) {
 		}
 	})
 }
+
+func TestSpaceThatOverflowsIsNotScannedUntilItShrinks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		scans := 0
+		s := &source{keys: 2 * firstWords * keysPerWord, size: 1000, duringScan: func() error { scans++; return nil }}
+		set := New(s, 16*firstWords)
+		miss := func() {
+			for range 3 * minMisses {
+				set.Missed(key(-1))
+				synctest.Wait()
+			}
+		}
+		if miss(); scans != 1 {
+			t.Errorf("%d scans, want 1", scans)
+		}
+		s.keys, s.size = 10, 10
+		miss()
+		s.check(t, set, true)
+	})
+}

@@ -3,6 +3,8 @@ package kvtest
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -16,7 +18,7 @@ func Differential(t *testing.T, open func(t *rapid.T) (a, b kv.DB, done func()))
 	rapid.Check(t, func(t *rapid.T) {
 		a, b, done := open(t)
 		defer done()
-		p := &pair{a: a, b: b}
+		p := &pair{a: a, b: b, written: map[string]bool{}}
 		defer p.close()
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": p.apply,
@@ -29,24 +31,36 @@ func Differential(t *testing.T, open func(t *rapid.T) (a, b kv.DB, done func()))
 }
 
 type pair struct {
-	a, b   kv.DB
-	sa, sb kv.Snapshot
-	ia, ib kv.Iterator
+	a, b    kv.DB
+	sa, sb  kv.Snapshot
+	ia, ib  kv.Iterator
+	written map[string]bool // deleted keys too
 }
 
-var keys = rapid.SliceOfN(rapid.SampledFrom([]byte("abc\x00\xff")), 1, 3)
+// Space is the prefix of half the keys of Differential. It is long enough for a key filter.
+const Space = "one space:"
+
+var (
+	shortKeys = rapid.SliceOfN(rapid.SampledFrom([]byte("abc\x00\xff")), 1, 3)
+	keys      = rapid.OneOf(shortKeys, rapid.Map(shortKeys, func(k []byte) []byte { return append([]byte(Space), k...) }))
+)
 
 var bounds = rapid.OneOf(keys, rapid.Just[[]byte](nil))
 
 func (p *pair) apply(t *rapid.T) {
 	x, y := p.a.NewBatch(), p.b.NewBatch()
-	for range rapid.IntRange(0, 6).Draw(t, "operations") {
+	ranges := rapid.Bool().Draw(t, "ranges") // a store may sort a long batch that has none
+	for range rapid.IntRange(0, 24).Draw(t, "operations") {
 		k := keys.Draw(t, "key")
+		p.written[string(k)] = true
 		switch rapid.IntRange(0, 5).Draw(t, "kind") {
 		case 0:
 			x.Delete(k)
 			y.Delete(k)
 		case 1:
+			if !ranges {
+				continue
+			}
 			u := keys.Draw(t, "upper")
 			x.DeleteRange(k, u)
 			y.DeleteRange(k, u)
@@ -134,6 +148,14 @@ func (p *pair) compare(t *rapid.T) {
 	x, y := contents(t, p.a), contents(t, p.b)
 	if x != y {
 		t.Fatalf("contents differ:\n%s\n%s", x, y)
+	}
+	ra, rb := p.readers()
+	for _, key := range slices.Sorted(maps.Keys(p.written)) {
+		va, inA, errA := ra.Get([]byte(key))
+		vb, inB, errB := rb.Get([]byte(key))
+		if errA != nil || errB != nil || inA != inB || !bytes.Equal(va, vb) {
+			t.Fatalf("get %q: %q %v %v and %q %v %v", key, va, inA, errA, vb, inB, errB)
+		}
 	}
 }
 

@@ -105,7 +105,7 @@ func (d *DB) Forget(lower, upper []byte) error {
 	if d.readOnly != nil {
 		return d.readOnly
 	}
-	err := d.flushNow() // without a flush, Pebble defers the removal
+	err := d.guard.load.unthrottled(d.db.Flush) // without a flush, Pebble defers the removal
 	if err == nil {
 		write := d.records.BeginWrite(slices.Values([]kv.Operation{{Kind: kv.OpDeleteRange, Key: lower, Value: upper}}))
 		err = d.db.Excise(context.Background(), pebble.KeyRange{Start: lower, End: upper})
@@ -130,7 +130,7 @@ func (d *DB) KeyedGroups() ([]string, error) {
 	if d.readOnly != nil {
 		return nil, d.readOnly
 	}
-	if err := d.flushNow(); err != nil {
+	if err := d.guard.load.unthrottled(d.db.Flush); err != nil {
 		return nil, mark(err)
 	}
 	return d.encryption.ring.Groups(), nil

@@ -92,6 +92,7 @@ func TestAgreesWithMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		pebble.AwaitFilter(db, kvtest.Space)
 		return memory.New(memory.Options{}), db, func() {
 			if err := db.Close(); err != nil {
 				t.Errorf("close: %v", err)

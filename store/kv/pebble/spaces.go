@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// sampleBytes is the number of written bytes that one sample stands for.
+	// sampleBytes is the sampling interval: one key is counted for so many written bytes.
 	sampleBytes = 64 << 10
 	// A space is busy if it fills minBusyBytes of a memtable, and one of maxBusySpaces parts. Others would make too many small tables.
 	minBusyBytes  = 3 << 20

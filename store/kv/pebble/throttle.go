@@ -29,6 +29,13 @@ func (l *writeLoad) logged(bytes int, now time.Duration) {
 	l.lastCommit.Store(int64(now))
 }
 
+// unthrottled runs a flush at full speed, because its caller waits.
+func (l *writeLoad) unthrottled(flush func() error) error {
+	l.flushWaiters.Add(1)
+	defer l.flushWaiters.Add(-1)
+	return flush()
+}
+
 // throttle decides when the writer of one table sleeps.
 type throttle struct {
 	logBytesAtStart int64
@@ -48,13 +55,6 @@ func (t *throttle) sleeps(load *writeLoad, written int64, now time.Duration) boo
 }
 
 func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
-
-// flushNow flushes at full speed, because its caller waits.
-func (d *DB) flushNow() error {
-	d.guard.load.flushWaiters.Add(1)
-	defer d.guard.load.flushWaiters.Add(-1)
-	return d.db.Flush()
-}
 
 // giveWay is called before each write to a table.
 func (f *file) giveWay() {

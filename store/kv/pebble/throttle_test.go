@@ -32,3 +32,18 @@ func TestTableWriterSleepsOnlyWhileItKeepsUp(t *testing.T) {
 		}
 	}
 }
+
+func TestAwaitedFlushDoesNotSleep(t *testing.T) {
+	t.Parallel()
+	var load writeLoad
+	var writer throttle
+	_ = load.unthrottled(func() error {
+		if writer.sleeps(&load, 1000, 0) {
+			t.Error("the writer sleeps while a caller waits")
+		}
+		return nil
+	})
+	if !writer.sleeps(&load, 1000, 0) {
+		t.Error("the writer does not sleep afterwards")
+	}
+}
