@@ -46,7 +46,12 @@ func (g *groupCommitDelay) wait(q *requestQueue, monotonic func() time.Duration)
 
 // enough reports whether a group should begin with the requests that have queued.
 func (g *groupCommitDelay) enough(queued int, sinceLast time.Duration) bool {
-	return g.busy < minDelayCallers || queued >= min(g.busy, fullGroup) || sinceLast >= maxGroupDelaySteps*groupDelayStep
+	return g.busy < minDelayCallers || queued >= g.targetSize() || sinceLast >= maxGroupDelaySteps*groupDelayStep
+}
+
+// targetSize is the number of requests for which a group waits. Of many callers it takes half, so that one half prepares while the other syncs.
+func (g *groupCommitDelay) targetSize() int {
+	return min(g.busy, max(fullGroup, g.busy/2), 2*fullGroup)
 }
 
 // countUnanswered counts the requests of a group that wait for the disk.

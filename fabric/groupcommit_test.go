@@ -19,7 +19,9 @@ func TestGroupsGather(t *testing.T) {
 		{"some of many callers, right after a group", 20, 3, 0, false},
 		{"the same, later", 20, 3, last, true},
 		{"all callers", 20, 20, 0, true},
-		{"enough of very many", 500, fullGroup, 0, true},
+		{"less than half of many", 48, 23, 0, false},
+		{"half of many", 48, 24, 0, true},
+		{"enough of very many", 500, 2 * fullGroup, 0, true},
 	} {
 		g := groupCommitDelay{busy: c.busy}
 		if got := g.enough(c.queued, c.since); got != c.enough {

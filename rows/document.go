@@ -16,7 +16,10 @@ const (
 )
 
 // FormatRev is the _rev of a stamp and a content hash.
-func FormatRev(stamp clock.Stamp, hash uint32) string { return string(AppendRev(nil, stamp, hash)) }
+func FormatRev(stamp clock.Stamp, hash uint32) string {
+	var text [24]byte
+	return string(AppendRev(text[:0], stamp, hash))
+}
 
 // AppendRev appends a _rev.
 func AppendRev(dst []byte, stamp clock.Stamp, hash uint32) []byte {
