@@ -28,7 +28,7 @@ func TestOnlyARemoteInsertWithNothingToMergeIsStoredDirectly(t *testing.T) {
 	}
 	for name, d := range map[string]*writing{
 		"a record":     {collection: plain, old: []byte{0}},
-		"a counter":    {collection: &schema.Collection{CRDT: counter}},
+		"a counter":    {collection: &schema.Collection{CollectionSpec: schema.CollectionSpec{CRDT: counter}}},
 		"a truncation": {collection: &schema.Collection{Number: truncated}},
 		"a reference":  {collection: &schema.Collection{ReferencedBy: []*schema.ForeignKey{{}}}},
 	} {

@@ -17,7 +17,7 @@ func TestRowInTransitIsNeitherAppliedNorLost(t *testing.T) {
 	r.join(other)
 	other.must(fabric.NewWrite(fabric.Insert, "c", "k", value.Object()))
 	exchange([]*replica{r, other})
-	applied := clock.Row{Origin: other.self, Time: r.core.Seen().At(other.self)}
+	applied := clock.Row{Origin: other.self, Time: r.core.VisibleVector().At(other.self)}
 	next := clock.Row{Origin: other.self, Time: applied.Time + clock.TimeOf(60_000)}
 	if fabric.InTransit(applied, r.core) || !fabric.InTransit(next, r.core) {
 		t.Error("only the row that is not applied should be in transit")
