@@ -130,7 +130,8 @@ func (s *Set) Missed(key []byte) {
 		used := s.current.Load().bytes
 		before := used.Load()
 		s.build(space)
-		if used.Load()-before > s.budget*3/4 && used.Load() > s.budget { // another attempt would only drop the other filters again
+		// Another attempt would only drop the other filters again. Keys in memtables have no size yet, which could never shrink.
+		if size > 0 && used.Load()-before > s.budget*3/4 && used.Load() > s.budget {
 			s.tooLarge[space] = size
 		}
 		s.count(space, -misses)

@@ -153,3 +153,18 @@ func TestSpaceThatOverflowsIsNotScannedUntilItShrinks(t *testing.T) {
 		s.check(t, set, true)
 	})
 }
+
+func TestSpaceThatOverflowsBeforeItHasASizeIsScannedAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := new(source)
+		set := New(s, 16*firstWords)
+		for _, s.keys = range []int{2 * firstWords * keysPerWord, 10} {
+			for range minMisses {
+				set.Missed(key(-1))
+			}
+			synctest.Wait()
+		}
+		s.check(t, set, true)
+	})
+}

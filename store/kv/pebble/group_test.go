@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 func TestDeleteGroupsMakesNoKeysForEmptyGroups(t *testing.T) {
@@ -32,5 +34,26 @@ func TestDeleteGroupsMakesNoKeysForEmptyGroups(t *testing.T) {
 	}
 	if groups, err := db.KeyedGroups(); err != nil || !slices.Equal(groups, []string{"a", "m", "z"}) {
 		t.Errorf("the groups %q have data keys: %v", groups, err)
+	}
+}
+
+type corruptReader struct{ kv.Reader }
+
+func (corruptReader) Scan(_, _ []byte) (kv.Iterator, error) { return nil, kv.ErrCorrupt }
+
+func TestDeleteGroupsRemovesKeysThatCannotBeRead(t *testing.T) {
+	t.Parallel()
+	db := open(t, "store", locked(vfs.NewMem()))
+	defer db.Close()
+	b := db.NewBatch()
+	b.Set([]byte("b1"), nil)
+	if err := db.Groups.Delete(corruptReader{db}, b, []byte("a"), []byte("c")); err != nil {
+		t.Fatal(err)
+	}
+	if err := db.ApplyUnsynced(b); err != nil {
+		t.Fatal(err)
+	}
+	if _, found, err := db.Get([]byte("b1")); found || err != nil {
+		t.Errorf("found is %v after the deletion: %v", found, err)
 	}
 }

@@ -10,7 +10,8 @@ import (
 // BeginWrite applies a batch to the cache. The store calls it before the batch becomes visible, and EndWrite afterwards. If it
 // fails to apply a batch that sets keys, it must refuse all further reads.
 func (s Store) BeginWrite(batch iter.Seq[kv.Operation]) (write Version) {
-	var lower, upper []byte // these bounds cover all deleted ranges, so that one pass over the cache is enough
+	// Removing a range walks the whole cache, so the deleted ranges are merged into one.
+	var lower, upper []byte
 	for op := range batch {
 		if !s.affectedBy(op) {
 			continue
