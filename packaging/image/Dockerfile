@@ -3,7 +3,7 @@
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /selvedge ./cmd/selvedge && mkdir -m 0700 /data && mkdir -m 1777 /scratch
+RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/selvedge/release.pgo -ldflags='-s -w' -o /selvedge ./cmd/selvedge && mkdir -m 0700 /data && mkdir -m 1777 /scratch
 
 FROM scratch
 COPY --from=build /selvedge /usr/bin/selvedge
