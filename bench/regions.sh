@@ -22,8 +22,8 @@ bench region-move --locations 6 --wan real
 bench region-writes --locations 1 --warmup 500ms --duration 3s
 bench region-outsider --locations 2 --warmup 15s --duration 10s
 if [ -n "${BASELINE:-}" ]; then
-	for run in bench baseline bench baseline bench baseline; do
-		"$run" insert --warmup 1s --duration 3s
+	for run in bench baseline baseline bench bench baseline baseline bench; do
+		"$run" insert --warmup 2s --duration 8s
 		"$run" read --documents 20000 --writers 16 --warmup 500ms --duration 2s
 	done
 fi
