@@ -108,13 +108,18 @@ func TestMatrixOfWritesInRegions(t *testing.T) {
 		return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
 	}))
 	// An activation in the background would look like the effect of a request.
-	for _, name := range []string{"_system", "_system.eu", "_system.us"} {
-		f, err := w.Fabric("demo", name)
-		if err != nil {
-			t.Fatal(err)
+	for attempt := 0; strings.Contains(m.picture(), `"state":"pending"`); attempt++ {
+		if attempt == 20 {
+			t.Fatal("promises are still pending:", m.quiet("GET", base+"/collection", "").Body)
 		}
-		for _, collection := range shopCollections {
-			f.Promises().AwaitActive(t.Context(), collection)
+		for _, name := range []string{"_system", "_system.eu", "_system.us"} {
+			f, err := w.Fabric("demo", name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, collection := range shopCollections {
+				f.Promises().AwaitActive(t.Context(), collection)
+			}
 		}
 	}
 	for _, o := range openapi.All() {
