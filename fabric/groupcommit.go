@@ -49,7 +49,8 @@ func (g *groupCommitDelay) enough(queued int, sinceLast time.Duration) bool {
 	return g.busy < minDelayCallers || queued >= g.targetSize() || sinceLast >= maxGroupDelaySteps*groupDelayStep
 }
 
-// targetSize is the number of requests for which a group waits. Of many callers it takes half, so that one half prepares while the other syncs.
+// targetSize is the number of requests for which a group waits. With many callers that is half of them, so that the others prepare their
+// commits while the group syncs.
 func (g *groupCommitDelay) targetSize() int {
 	return min(g.busy, max(fullGroup, g.busy/2), 2*fullGroup)
 }
