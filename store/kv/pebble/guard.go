@@ -42,6 +42,7 @@ import (
 type guard struct {
 	disk.FS
 	dir    string
+	plain  bool // the store has no encryption
 	clock  env.Clock
 	onDead func(error)
 	armed  atomic.Bool
@@ -187,6 +188,9 @@ func (g *guard) nameManifest(marker string) error {
 func (g *guard) track(below vfs.File, name string) *file {
 	f := &file{File: below, g: g, name: name}
 	if g.ours(name) && strings.HasSuffix(name, ".log") {
+		if g.plain {
+			f.zeroFill = new(zeroFill)
+		}
 		g.log.Store(f)
 	} else if g.ours(name) && g.isManifest(name) {
 		g.manifest.Store(f)
@@ -347,6 +351,7 @@ type file struct {
 	written  atomic.Int64
 	pacer    pacer // of a table, which one goroutine at a time writes
 	throttle throttle
+	zeroFill *zeroFill // nil unless the file is a plain log of the store
 }
 
 // do runs a writing operation, or what a dead store does in its place.
@@ -373,7 +378,9 @@ func (f *file) Write(p []byte) (n int, err error) {
 		f.g.opening(f.name)
 	}
 	err = f.do("write", func() error {
-		n, err = f.File.Write(p)
+		if n, err = f.File.Write(p); err == nil && f.zeroFill != nil {
+			return f.zeroFill.extend(f.File, f.written.Load()+int64(n))
+		}
 		return err
 	})
 	if err == nil {
@@ -407,6 +414,9 @@ func (f *file) sync(run func() error) error {
 	err := f.do("sync", run)
 	f.g.syncTime.Add(int64(f.g.clock.Monotonic() - began))
 	f.g.syncs.Add(1)
+	if f.zeroFill != nil {
+		f.zeroFill.syncs.Add(1)
+	}
 	return err
 }
 

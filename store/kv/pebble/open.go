@@ -123,6 +123,7 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 	d.spaces = newBusySpaces(o.MemtableBytes)
 	d.filters = keyfilter.New(d, o.MemtableBytes/4)
 	d.guard = newGuard(d.Files(), dir, env.RealClock(), o.OnFatal)
+	d.guard.plain = ring == nil
 	return d
 }
 

@@ -1,0 +1,94 @@
+package pebble_test
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+const zeroFillCommits = 420
+
+// withBusyLog opens a store whose second log has many small commits. The first log of a store has an older format.
+func withBusyLog(t *testing.T, o pebble.Options) *pebble.DB {
+	t.Helper()
+	o.MemtableBytes = 1 << 20
+	db := withTableAndLog(t, o)
+	putBrief(t, db, 40, zeroFillCommits)
+	return db
+}
+
+func endsWithZeros(t *testing.T, f disk.FS) bool {
+	t.Helper()
+	log, err := disk.ReadFile(f, newest(t, f, "*.log"), 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bytes.HasSuffix(log, make([]byte, 100))
+}
+
+func reopenZeroFilled(t *testing.T, o pebble.Options) (discarded []pebble.Tail) {
+	t.Helper()
+	db := open(t, "store", o)
+	defer db.Close()
+	for i := range zeroFillCommits {
+		if got, _, err := db.Get(key(i)); err != nil || !bytes.Equal(got, brief(i)[900:]) {
+			t.Fatalf("commit %d is lost: %v", i, err)
+		}
+	}
+	return db.Discarded()
+}
+
+func TestZeroFilledLogOpensWhole(t *testing.T) {
+	t.Parallel()
+	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+		f := vfs.NewCrashableMem()
+		db := withBusyLog(t, options(f))
+		if filled, plain := endsWithZeros(t, f), options(f).Keys == nil; filled != plain {
+			t.Errorf("the log ends with zeros: %v, want %v", filled, plain)
+		}
+		crashed, crashedAgain := f.CrashClone(vfs.CrashCloneCfg{}), f.CrashClone(vfs.CrashCloneCfg{})
+		if err := errors.Join(db.Checkpoint("backup"), db.Close()); err != nil {
+			t.Fatal(err)
+		}
+		for name, o := range map[string]pebble.Options{
+			"a crash": options(crashed), "a crash, with keys": locked(crashedAgain), "a backup": options(cloneOf(t, f, "backup")), "a stop": options(f),
+		} {
+			if discarded := reopenZeroFilled(t, o); len(discarded) > 0 {
+				t.Errorf("after %s, opening discards %v", name, discarded)
+			}
+		}
+	})
+}
+
+func TestZeroFilledLogSurvivesTornWrites(t *testing.T) {
+	t.Parallel()
+	f := vfs.NewCrashableMem()
+	db := withBusyLog(t, small(f))
+	defer db.Close()
+	for i := range 60 {
+		b := db.NewBatch()
+		b.Set(key(zeroFillCommits+i), brief(i))
+		if err := db.ApplyUnsynced(b); err != nil {
+			t.Fatal(err)
+		}
+		reopenZeroFilled(t, small(f.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(1, uint64(i)))})))
+	}
+}
+
+func TestZerosOverSyncedRecordsAreDamage(t *testing.T) {
+	t.Parallel()
+	f := disk.Memory()
+	db := withBusyLog(t, small(f))
+	defer db.Close()
+	crashed := cloneOf(t, f, "store")
+	edit(t, crashed, "*.log", func(log []byte) []byte { clear(log[40<<10 : 44<<10]); return log })
+	if _, err := pebble.Open("store", small(crashed)); !errors.Is(err, pebble.ErrLogDamaged) {
+		t.Errorf("opening gives %v", err)
+	}
+}
