@@ -11,7 +11,7 @@ import (
 // location would: it keeps the latest time of each origin in each fabric. Package api/session defines the format.
 const (
 	mergeAbove         = 4  // tokens
-	maxTokens          = 12 // a location takes 16
+	maxTokens          = 12 // older locations take 16
 	plainTokenVersion  = 1
 	packedTokenVersion = 2
 	maxTokenSections   = 9

@@ -1,7 +1,7 @@
 import { mergeTokens } from './tokens.js'
 
 const mergeAbove = 4
-const maxTokens = 12 // a location takes 16
+const maxTokens = 12 // older locations take 16
 
 /**
  * Session holds the tokens that together cover everything that the client has seen. One is enough for sequential calls. Two concurrent
