@@ -128,11 +128,14 @@ func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn)
 	if inLane {
 		defer p.admission.bulkLane.release()
 	}
-	if p.arbiter.Queued(); !p.queue.put(r) {
+	p.arbiter.Queued()
+	length, open := p.queue.put(r)
+	if !open {
 		p.arbiter.Answered(1)
 		p.admission.room.release()
 		return clock.Stamp{}, p.gate.check()
 	}
+	p.delay.queued(length)
 	select {
 	case a := <-r.reply:
 		return a.stamp, a.err

@@ -155,16 +155,16 @@ type requestQueue struct {
 	wake   chan struct{} // signals a new request or the close; capacity 1
 }
 
-// put adds a request. It returns false if the queue is closed.
-func (q *requestQueue) put(r *request) bool {
+// put adds a request, and returns the new length. It refuses the request if the queue is closed.
+func (q *requestQueue) put(r *request) (length int, open bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
-		return false
+		return 0, false
 	}
 	q.list = append(q.list, r)
 	q.notify()
-	return true
+	return len(q.list), true
 }
 
 func (q *requestQueue) notify() {

@@ -14,39 +14,40 @@ type groupCommitDelay struct {
 	unanswered atomic.Int64  // requests that wait for their group to be durable
 	began      time.Duration // monotonic start of the last group
 	napper     env.Napper
-	busy       int  // decaying maximum of concurrent requests
-	filledFast bool // the last group was full within one step, so a whole step could leave the processors idle
+	busy       int          // decaying maximum of concurrent requests
+	awaited    atomic.Int64 // the length of the queue that ends the current nap; 0 between naps
 }
 
 const (
-	groupDelayStep     = 400 * time.Microsecond
-	shortDelayStep     = 100 * time.Microsecond
-	maxGroupDelaySteps = 2  // counted from the start of the last group
-	minDelayCallers    = 6  // fewer callers are never delayed
-	fullGroup          = 16 // transactions that are worth a sync of their own
+	maxGroupDelay   = 800 * time.Microsecond // counted from the start of the last group
+	minDelayCallers = 6                      // fewer callers are never delayed
+	fullGroup       = 16                     // transactions that are worth a sync of their own
 )
 
 // wait returns when the next group should begin. Only the sequencing goroutine calls it.
 func (g *groupCommitDelay) wait(q *requestQueue, monotonic func() time.Duration) {
 	g.busy -= (g.busy + 31) / 32
-	if g.filledFast && !g.enough(q.len(), monotonic()-g.began) {
-		g.napper.Nap(shortDelayStep)
-	}
-	naps := 0
-	for ; naps < maxGroupDelaySteps; naps++ {
-		if g.enough(q.len(), monotonic()-g.began) {
-			break
+	if since := monotonic() - g.began; !g.enough(q.len(), since) {
+		g.awaited.Store(int64(g.targetSize()))
+		if q.len() < g.targetSize() { // the last request may have queued before the store
+			g.napper.Nap(maxGroupDelay - since)
 		}
-		g.napper.Nap(groupDelayStep)
+		g.awaited.Store(0)
 	}
-	g.filledFast = naps <= 1 && q.len() >= fullGroup
 	g.busy = max(g.busy, q.len()+int(g.unanswered.Load()))
 	g.began = monotonic()
 }
 
+// queued ends the wait when the request that completes the group has queued.
+func (g *groupCommitDelay) queued(length int) {
+	if g.awaited.Load() == int64(length) {
+		g.napper.Wake()
+	}
+}
+
 // enough reports whether a group should begin with the requests that have queued.
 func (g *groupCommitDelay) enough(queued int, sinceLast time.Duration) bool {
-	return g.busy < minDelayCallers || queued >= g.targetSize() || sinceLast >= maxGroupDelaySteps*groupDelayStep
+	return g.busy < minDelayCallers || queued >= g.targetSize() || sinceLast >= maxGroupDelay
 }
 
 // targetSize is the number of requests for which a group waits. With many callers that is half of them, so that the others prepare their

@@ -8,7 +8,6 @@ import (
 // TestGroupsGather: a group waits for more transactions only while others can still come and the last group is recent.
 func TestGroupsGather(t *testing.T) {
 	t.Parallel()
-	last := maxGroupDelaySteps * groupDelayStep
 	for _, c := range []struct {
 		name         string
 		busy, queued int
@@ -17,7 +16,7 @@ func TestGroupsGather(t *testing.T) {
 	}{
 		{"one caller", 1, 1, 0, true},
 		{"some of many callers, right after a group", 20, 3, 0, false},
-		{"the same, later", 20, 3, last, true},
+		{"the same, later", 20, 3, maxGroupDelay, true},
 		{"all callers", 20, 20, 0, true},
 		{"less than half of many", 48, 23, 0, false},
 		{"half of many", 48, 24, 0, true},

@@ -13,5 +13,8 @@ type Napper struct{}
 // Nap yields the processor.
 func (*Napper) Nap(time.Duration) { runtime.Gosched() }
 
+// Wake does nothing.
+func (*Napper) Wake() {}
+
 // Close does nothing.
 func (*Napper) Close() {}
