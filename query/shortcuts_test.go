@@ -131,3 +131,10 @@ func TestRecycledRunsShareNothing(t *testing.T) {
 	}
 	callers.Wait()
 }
+
+// DISTINCT takes [] and [null] for equal and keeps the first, so a filter that tells them apart must run after it.
+func TestFilterStaysAboveDistinct(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{})
+	b.want(b.request("FOR x IN (FOR y IN [[], [null]] RETURN DISTINCT y) FILTER LENGTH(x) == 1 RETURN x"), "[]")
+}

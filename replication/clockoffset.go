@@ -51,3 +51,8 @@ func (p *peer) estimateOffset(now Instant, wall int64, isReply bool) {
 func (h *heard) clampOffset(apparent, maxDelay int64) {
 	h.offset = min(max(h.offset, apparent), apparent+maxDelay)
 }
+
+// offsetIsCurrent reports whether a peer's offset may decide about this location's clock.
+func (p *PeerStatus) offsetIsCurrent() bool {
+	return p.Connected && p.Silent >= 0 && !p.Idle && !p.Unsure
+}

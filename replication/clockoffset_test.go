@@ -30,3 +30,18 @@ func TestDelayIsNoClockOffset(t *testing.T) {
 		check("heartbeat delayed on the way there")
 	}
 }
+
+func TestOnlyCurrentOffsetsCount(t *testing.T) {
+	t.Parallel()
+	for name, p := range map[string]PeerStatus{
+		"measured":     {Connected: true},
+		"disconnected": {},
+		"never heard":  {Connected: true, Silent: -1},
+		"idle":         {Connected: true, Idle: true},
+		"unconfirmed":  {Connected: true, Unsure: true},
+	} {
+		if got := p.offsetIsCurrent(); got != (name == "measured") {
+			t.Errorf("the offset of a peer that is %s counts: %v", name, got)
+		}
+	}
+}

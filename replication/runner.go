@@ -201,7 +201,7 @@ func (r *Runner) show() {
 	r.shown.Unlock()
 	if r.cfg.OnClock != nil {
 		for i := range status.Peers {
-			if p := &status.Peers[i]; p.Connected && p.Silent >= 0 && !p.Idle && !p.Unsure {
+			if p := &status.Peers[i]; p.offsetIsCurrent() {
 				r.cfg.OnClock(p.Name, p.Offset, p.Silent)
 			}
 		}

@@ -1,8 +1,11 @@
 package pebble
 
 import (
+	"errors"
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
 func TestTableWriterSleepsOnlyWhileItKeepsUp(t *testing.T) {
@@ -45,5 +48,26 @@ func TestAwaitedFlushDoesNotSleep(t *testing.T) {
 	})
 	if !writer.sleeps(&load, 1000, 0) {
 		t.Error("the writer does not sleep afterwards")
+	}
+}
+
+func TestFlushesAreABacklogUntilTheyAreCompacted(t *testing.T) {
+	t.Parallel()
+	d, err := Open("store", Options{FS: disk.Memory()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	if err := errors.Join(d.db.Set([]byte("b"), nil, nil), d.db.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	if got := d.guard.load.flushBacklog.Load(); got == 0 {
+		t.Error("a flush leaves no backlog")
+	}
+	if err := d.Compact([]byte("a"), []byte("c")); err != nil {
+		t.Fatal(err)
+	}
+	if got := d.guard.load.flushBacklog.Load(); got != 0 {
+		t.Errorf("a compaction leaves a backlog of %d", got)
 	}
 }
