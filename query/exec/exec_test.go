@@ -263,3 +263,15 @@ func TestAClosedRunGivesNothing(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestValuesOutliveTheirBlock(t *testing.T) {
+	t.Parallel()
+	s := snapshot(t, documents(t, 3000))
+	p := compiled(t, s, "FOR d IN c FILTER d._key >= 'k' RETURN d", false)
+	r := p.Start(exec.Config{Snapshot: s})
+	defer r.Close()
+	values, _, err := r.Values(t.Context(), 3000)
+	if err != nil || !slices.EqualFunc(values, all(t, p, exec.Config{Snapshot: s}), func(v value.Value, text string) bool { return v.String() == text }) {
+		t.Errorf("the values differ from the text: %v", err)
+	}
+}
