@@ -379,7 +379,7 @@ func (f *file) Write(p []byte) (n int, err error) {
 	}
 	err = f.do("write", func() error {
 		if n, err = f.File.Write(p); err == nil && f.zeroFill != nil {
-			return f.zeroFill.extend(f.File, f.written.Load()+int64(n))
+			return f.zeroFill.extend(f.File, f.written.Load(), p)
 		}
 		return err
 	})

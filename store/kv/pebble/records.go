@@ -31,7 +31,7 @@ const (
 // recordScan is the result of scanning a log or a manifest.
 type recordScan struct {
 	intact int64 // bytes that the library reads: whole records, their padding and the mark of a closed log
-	used   int64 // bytes up to the last data of this log; in a reused file, data of an earlier log follows
+	used   int64 // bytes up to the last data of this log; zeros may follow, or in a reused file data of an earlier log
 	later  int   // valid records after the first invalid chunk
 	synced bool  // a later record shows that the invalid chunk had been synced
 	size   int64
@@ -172,6 +172,9 @@ func (s *recordScanner) chunk(b []byte) (c chunk, valid bool) {
 	sum := crc32.Checksum(b[6:c.size], s.table)
 	return c, binary.LittleEndian.Uint32(b) == (sum>>15|sum<<17)+checksumConstant
 }
+
+// hasLongHeader reports whether b begins with a chunk that has a synced offset.
+func hasLongHeader(b []byte) bool { return len(b) >= logHeader && b[6] >= firstSyncedType }
 
 // isEndMark recognises the empty chunk with the next log number that closes a log.
 func (s *recordScanner) isEndMark(b []byte) bool {

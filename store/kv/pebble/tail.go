@@ -70,7 +70,7 @@ type storeFolder struct {
 	disk       disk.FS // as the bytes are stored
 	files      disk.FS // decrypted
 	dir        string
-	reusesLogs bool
+	reusesLogs bool // a log may end in old records or in zeros
 }
 
 func (d *DB) folder(dir string) storeFolder {

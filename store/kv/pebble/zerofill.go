@@ -18,23 +18,28 @@ const (
 type zeroFill struct {
 	syncs atomic.Int64
 	size  int64 // the length of the file when it was last checked or extended
+	// In the format of a store's first log, a chunk may begin so late in a block that zeros in its place would read as padding.
+	// A copy could then skip a record, so that format is not filled.
+	shortHeaders bool
 }
 
-// extend runs after each write, which has ended at the offset end. No other write may run meanwhile.
-func (z *zeroFill) extend(log disk.File, end int64) error {
-	if syncs := z.syncs.Load(); end < z.size || syncs < minZeroFillSyncs || end/syncs > maxBytesPerSync {
+// extend runs after data was written at an offset. No other write may run meanwhile.
+func (z *zeroFill) extend(log disk.File, offset int64, data []byte) error {
+	if offset == 0 {
+		z.shortHeaders = !hasLongHeader(data)
+	}
+	end := offset + int64(len(data))
+	if syncs := z.syncs.Load(); z.shortHeaders || end < z.size || syncs < minZeroFillSyncs || end/syncs > maxBytesPerSync {
 		return nil
 	}
-	info, err := log.Stat()
-	if err != nil {
-		return err
-	}
-	if z.size = info.Size(); z.size > end {
-		return nil // the file is reused
+	if info, err := log.Stat(); err == nil && info.Size() > end { // the file is reused
+		z.size = info.Size()
+		return nil
 	}
 	zeros := make([]byte, min(end/4, maxZeroFillBytes))
 	z.size = end + int64(len(zeros))
-	if _, err = log.WriteAt(zeros, end); disk.IsFull(err) {
+	_, err := log.WriteAt(zeros, end)
+	if disk.IsFull(err) {
 		return nil // the next records may still fit
 	}
 	return err

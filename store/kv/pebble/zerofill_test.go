@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -14,7 +15,7 @@ import (
 
 const zeroFillCommits = 420
 
-// withBusyLog opens a store whose second log has many small commits. The first log of a store has an older format.
+// withBusyLog opens a store whose second log has many small commits.
 func withBusyLog(t *testing.T, o pebble.Options) *pebble.DB {
 	t.Helper()
 	o.MemtableBytes = 1 << 20
@@ -32,11 +33,12 @@ func endsWithZeros(t *testing.T, f disk.FS) bool {
 	return bytes.HasSuffix(log, make([]byte, 100))
 }
 
-func reopenZeroFilled(t *testing.T, o pebble.Options) (discarded []pebble.Tail) {
+// expectCommits opens a store, and looks for its first commits.
+func expectCommits(t *testing.T, o pebble.Options, commits int) (discarded []pebble.Tail) {
 	t.Helper()
 	db := open(t, "store", o)
 	defer db.Close()
-	for i := range zeroFillCommits {
+	for i := range commits {
 		if got, _, err := db.Get(key(i)); err != nil || !bytes.Equal(got, brief(i)[900:]) {
 			t.Fatalf("commit %d is lost: %v", i, err)
 		}
@@ -59,7 +61,7 @@ func TestZeroFilledLogOpensWhole(t *testing.T) {
 		for name, o := range map[string]pebble.Options{
 			"a crash": options(crashed), "a crash, with keys": locked(crashedAgain), "a backup": options(cloneOf(t, f, "backup")), "a stop": options(f),
 		} {
-			if discarded := reopenZeroFilled(t, o); len(discarded) > 0 {
+			if discarded := expectCommits(t, o, zeroFillCommits); len(discarded) > 0 {
 				t.Errorf("after %s, opening discards %v", name, discarded)
 			}
 		}
@@ -71,13 +73,13 @@ func TestZeroFilledLogSurvivesTornWrites(t *testing.T) {
 	f := vfs.NewCrashableMem()
 	db := withBusyLog(t, small(f))
 	defer db.Close()
-	for i := range 60 {
+	for i := range 30 {
 		b := db.NewBatch()
-		b.Set(key(zeroFillCommits+i), brief(i))
+		b.Set(key(zeroFillCommits+i), bytes.Repeat(brief(i), 9)) // only full blocks are written without a sync
 		if err := db.ApplyUnsynced(b); err != nil {
 			t.Fatal(err)
 		}
-		reopenZeroFilled(t, small(f.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(1, uint64(i)))})))
+		expectCommits(t, small(f.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(1, uint64(i)))})), zeroFillCommits)
 	}
 }
 
@@ -90,5 +92,48 @@ func TestZerosOverSyncedRecordsAreDamage(t *testing.T) {
 	edit(t, crashed, "*.log", func(log []byte) []byte { clear(log[40<<10 : 44<<10]); return log })
 	if _, err := pebble.Open("store", small(crashed)); !errors.Is(err, pebble.ErrLogDamaged) {
 		t.Errorf("opening gives %v", err)
+	}
+}
+
+func TestFirstLogIsNotZeroFilled(t *testing.T) {
+	t.Parallel()
+	f := disk.Memory()
+	db := open(t, "store", pebble.Options{FS: f})
+	defer db.Close()
+	if putBrief(t, db, 0, zeroFillCommits); endsWithZeros(t, f) {
+		t.Error("a log with short headers ends with zeros")
+	}
+}
+
+// noRoomAhead is a disk on which files can only be appended to.
+type noRoomAhead struct{ disk.FS }
+
+type appendOnlyFile struct{ disk.File }
+
+func (f noRoomAhead) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := f.FS.Create(name, c)
+	return appendOnlyFile{file}, err
+}
+
+func (appendOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, syscall.ENOSPC }
+
+func TestCommitsGoOnWithoutRoomForZeros(t *testing.T) {
+	t.Parallel()
+	f := disk.Memory()
+	if err := withBusyLog(t, small(noRoomAhead{f})).Close(); err != nil {
+		t.Fatal(err)
+	}
+	expectCommits(t, small(f), zeroFillCommits)
+}
+
+func TestZeroFilledLogsRotateAndAreReused(t *testing.T) {
+	t.Parallel()
+	f := vfs.NewCrashableMem()
+	db := withBusyLog(t, small(f))
+	defer db.Close()
+	const step = 1500
+	for done := zeroFillCommits + step; done < 12*step; done += step {
+		putBrief(t, db, done-step, done)
+		expectCommits(t, small(f.CrashClone(vfs.CrashCloneCfg{})), done)
 	}
 }
