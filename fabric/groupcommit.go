@@ -27,10 +27,11 @@ const (
 // wait returns when the next group should begin. Only the sequencing goroutine calls it.
 func (g *groupCommitDelay) wait(q *requestQueue, monotonic func() time.Duration) {
 	g.busy -= (g.busy + 31) / 32
-	if since := monotonic() - g.began; !g.enough(q.len(), since) {
+	// A wake-up that came too late for the last group ends the first nap.
+	for naps := 0; naps < 2 && !g.enough(q.len(), monotonic()-g.began); naps++ {
 		g.awaited.Store(int64(g.targetSize()))
-		if q.len() < g.targetSize() { // the last request may have queued before the store
-			g.napper.Nap(maxGroupDelay - since)
+		if q.len() < g.targetSize() { // the last request may have queued before awaited was set
+			g.napper.Nap(maxGroupDelay - (monotonic() - g.began))
 		}
 		g.awaited.Store(0)
 	}
