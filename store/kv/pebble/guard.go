@@ -378,8 +378,10 @@ func (f *file) Write(p []byte) (n int, err error) {
 		f.g.opening(f.name)
 	}
 	err = f.do("write", func() error {
-		if n, err = f.File.Write(p); err == nil && f.zeroFill != nil {
-			return f.zeroFill.extend(f.File, f.written.Load(), p)
+		if f.zeroFill != nil {
+			n, err = f.zeroFill.write(f.File, f.written.Load(), p)
+		} else {
+			n, err = f.File.Write(p)
 		}
 		return err
 	})

@@ -23,12 +23,19 @@ type zeroFill struct {
 	shortHeaders bool
 }
 
-// extend runs after data was written at an offset. No other write may run meanwhile.
-func (z *zeroFill) extend(log disk.File, offset int64, data []byte) error {
+// write appends data to a log whose records end at offset. No other write may run meanwhile.
+func (z *zeroFill) write(log disk.File, offset int64, data []byte) (int, error) {
 	if offset == 0 {
-		z.shortHeaders = !hasLongHeader(data)
+		z.shortHeaders = !hasLongHeader(data) // before the write, which may change data
 	}
-	end := offset + int64(len(data))
+	n, err := log.Write(data)
+	if err != nil {
+		return n, err
+	}
+	return n, z.extend(log, offset+int64(n))
+}
+
+func (z *zeroFill) extend(log disk.File, end int64) error {
 	if syncs := z.syncs.Load(); z.shortHeaders || end < z.size || syncs < minZeroFillSyncs || end/syncs > maxBytesPerSync {
 		return nil
 	}
