@@ -91,7 +91,7 @@ type handoffWatch struct {
 	current atomic.Pointer[backup.Handoff]
 }
 
-// observe must see every batch. It lets the feature level pass, which a new owner stores before it has a shipper.
+// observe must see every batch. It ignores a write of the feature level, which a new owner stores before it has a shipper.
 func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
 	for op := range batch {
 		switch {

@@ -13,12 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// delegator knows, on the owner, the followers and the fabrics that they run. A nil delegator, in a location of one machine, pins nothing.
+// delegator moves fabrics between the machines of a location. It runs on the owner, the machine that leads the location. To delegate
+// a fabric is to let a follower run it, to recall it is to take it back, and to pin it is to keep it on the owner.
+// A location of one machine has a nil delegator, whose pins do nothing.
 type delegator struct {
 	node     *Node
 	routes   *routing.Table
 	balancer *balancer
-	recalls  chan struct{} // has an element for each one under way
+	recalls  chan struct{} // a semaphore of maxRecalls
 	links    sync.WaitGroup
 	stopping context.Context
 	stop     context.CancelFunc
@@ -225,7 +227,7 @@ func (d *delegator) recallAll(from *followerLink) {
 	recalls.Wait()
 }
 
-// maxRecalls run at once, so that a fabric goes on serving until its turn.
+// maxRecalls limits concurrent recalls. A fabric keeps serving while its recall waits.
 const maxRecalls = 16
 
 // recallIf checks its condition after the moves that are under way.

@@ -157,7 +157,7 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 		return api.Fail(api.BadParameter, "location %q is the anchor of fabric %q: it decides on its members and cannot be dropped; first let another one take over: selvedge location anchor NAME --fabric %s", anchor, name, name)
 	}
 	if old.Everywhere {
-		if err := n.placement().pin(ctx, old); err != nil {
+		if err := n.placement().freezeLocations(ctx, old); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 			return nil
 		case !to.available():
 			return stayError("the machine takes no fabrics")
-		case d.node.memories.of(h.reg.ID).exhausted():
+		case d.node.memories.of(h.reg.ID).generationsExhausted():
 			return stayError("it has moved too often since the owner started; drain the owner once")
 		case pinned:
 			return stayError(locationsChanging)

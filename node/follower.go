@@ -116,7 +116,7 @@ func (f *follower) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.fabrics.catalog.Store(binary.BigEndian.Uint64(reply))
+	f.fabrics.catalogVersion.Store(binary.BigEndian.Uint64(reply))
 	return f.await(commit)
 }
 

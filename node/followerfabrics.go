@@ -17,21 +17,22 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// followerFabrics opens and closes the fabrics of a follower: followed ones at their first read, and delegated ones when the owner says so.
+// followerFabrics opens and closes the fabrics of a follower: followed (read-only) ones at their first read, and delegated
+// ones, which this machine runs, when the owner says so.
 type followerFabrics struct {
-	node        *Node
-	owner       *rpc.Conn
-	replica     *replicated.Replica
-	sync        func(context.Context) error
-	await       func(replicated.Commit) error
-	planetLevel atomic.Uint32
-	catalog     atomic.Uint64 // the owner's Node.catalog at the last read index
-	checked     sync.Map      // routing.Fabric to the catalog at which the owner has last confirmed it
-	tokens      sync.Map      // the id of a delegated fabric to its replicated.Token
+	node           *Node
+	owner          *rpc.Conn
+	replica        *replicated.Replica
+	sync           func(context.Context) error
+	await          func(replicated.Commit) error
+	planetLevel    atomic.Uint32
+	catalogVersion atomic.Uint64 // the owner's Node.catalog at the last read index
+	checked        sync.Map      // routing.Fabric to the catalogVersion at which the owner has last confirmed it
+	tokens         sync.Map      // the id of a delegated fabric to its replicated.Token
 
 	mu     sync.Mutex // held while a fabric is opened or closed
 	closed bool
-	swept  uint64 // the catalog at the last closeDropped
+	swept  uint64 // the catalogVersion at the last closeDropped
 }
 
 var errFollowerClosed = errors.New("the machine has stopped following")
@@ -102,14 +103,14 @@ func (f *followerFabrics) readable(name routing.Fabric) bool {
 	if !f.parentReadable(name) {
 		return false
 	}
-	catalog := f.catalog.Load()
-	if at, ok := f.checked.Load(name); !ok || at.(uint64) < catalog {
+	version := f.catalogVersion.Load()
+	if at, ok := f.checked.Load(name); !ok || at.(uint64) < version {
 		ctx := f.owner.Context()
 		reg, err := rpc.CallJSON[*registration](ctx, f.owner, callLookUp, name)
 		if err != nil || reg == nil || f.sync(ctx) != nil || f.change(func() error { return f.follow(*reg) }) != nil {
 			return false
 		}
-		f.checked.Store(name, catalog)
+		f.checked.Store(name, version)
 	}
 	h, err := f.node.find(name.Tenant, name.Name)
 	return err == nil && h.fabric.Here()
@@ -130,15 +131,15 @@ func (f *followerFabrics) follow(reg registration) error {
 
 // closeDropped frees the followed fabrics that have left the location.
 func (f *followerFabrics) closeDropped() error {
-	catalog := f.catalog.Load()
+	version := f.catalogVersion.Load()
 	if !f.mu.TryLock() {
 		return nil
 	}
 	defer f.mu.Unlock()
-	if f.closed || catalog == f.swept {
+	if f.closed || version == f.swept {
 		return nil
 	}
-	f.swept = catalog
+	f.swept = version
 	for _, h := range f.node.all() {
 		if h.remote == nil || h.reg.ID == systemID || h.fabric.Here() {
 			continue
@@ -187,7 +188,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 	})
 }
 
-// sender returns the way of a fabric's batches into the shared log.
+// sender returns the function that commits a fabric's batch through the owner, and waits until it is applied here.
 func (f *followerFabrics) sender(number uint32) func(context.Context, []byte) (replicated.Commit, error) {
 	return func(ctx context.Context, batch []byte) (replicated.Commit, error) {
 		reply, err := f.owner.Call(ctx, callApply, binary.BigEndian.AppendUint32(batch, number))

@@ -62,14 +62,14 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	return &IsolatedCopy{n, &http.Client{Transport: &http.Transport{DialContext: listener.dial, DisableKeepAlives: true, DisableCompression: true}}}, nil
 }
 
-// serves reports whether the requests to a fabric need this one: it is that fabric or its parent, or has the users of the planet or the tenant.
-func (g registration) serves(name fabricName) bool {
+// neededBy reports whether the requests to a fabric need this one: it is that fabric or its parent, or has the users of the planet or the tenant.
+func (g registration) neededBy(name fabricName) bool {
 	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == refOf(name.tenant, name.name).Fabric || g.Name == systemID)
 }
 
 // fabricFilter leaves out the other fabrics of a snapshot, so that their chunks are not downloaded.
 func fabricFilter(ctx context.Context, p *backup.Plan, name fabricName) (backup.Filter, error) {
-	unwanted, err := prefixesOf(ctx, p, func(reg registration) bool { return !reg.serves(name) })
+	unwanted, err := prefixesOf(ctx, p, func(reg registration) bool { return !reg.neededBy(name) })
 	return unwanted.filter, err
 }
 
@@ -99,7 +99,7 @@ func (r registry) keepOnly(name fabricName) (location string, err error) {
 	}
 	found, batch := false, r.db.NewBatch()
 	for _, reg := range regs {
-		if !reg.serves(name) {
+		if !reg.neededBy(name) {
 			batch.Delete(append(bytes.Clone(fabricSpace), reg.ID...))
 			continue
 		}

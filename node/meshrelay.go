@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// Other locations have one stream to this one, and the owner holds it. It relays the frames of delegated fabrics.
+// Each other location has one mesh connection (a "stream") to this one, and the owner holds it. It relays the frames of delegated fabrics.
 
 // meshStreams is what a fabric needs of the transport.
 type meshStreams interface {
@@ -111,7 +111,8 @@ func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 	return err
 }
 
-// remoteRunner stands for the replication of a fabric that runs on another machine. Only on the owner does it lead there.
+// remoteRunner stands for the replication of a fabric that runs on another machine. On the owner it forwards calls to that
+// machine. On a follower it is a placeholder, and to is nil.
 type remoteRunner struct {
 	fabric   string
 	to       *followerLink

@@ -25,7 +25,7 @@ const (
 	adoptionWait = 10 * time.Second
 )
 
-// placement relates the lists of fabrics to the members of the planet.
+// placement keeps each fabric's list of locations (listing.Listing) consistent with the locations that the installation has.
 type placement struct {
 	node   *Node
 	system *hosted
@@ -64,8 +64,8 @@ func (p placement) delist(ctx context.Context, l listing.Listing, location strin
 	return p.node.writeListing(ctx, l, l.Without(location, m.Origin), true)
 }
 
-// pin turns a fabric that lives everywhere into one that lists its current locations.
-func (p placement) pin(ctx context.Context, l listing.Listing) error {
+// freezeLocations turns a fabric that lives everywhere into one that lists its current locations.
+func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error {
 	l.Everywhere = false
 	if err := p.node.writeListing(ctx, l, l.Placement(), true); err != nil {
 		return err

@@ -64,7 +64,7 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 	if e, err = inView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
 		return "", err
 	}
-	if err := removeUnplaced(ctx, p.fabric, e); err != nil {
+	if err := removeAuxiliaryData(ctx, p.fabric, e); err != nil {
 		return "", err
 	}
 	views := p.views()
@@ -79,8 +79,8 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 	return "", nil
 }
 
-// removeUnplaced removes what a subject has besides the documents of placed collections.
-func removeUnplaced(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
+// removeAuxiliaryData removes what a subject has besides the documents of placed collections, such as timers, messages and points.
+func removeAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for {
 		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, purgeRemovals) })
 		if err == nil && len(writes) > 0 {

@@ -37,7 +37,7 @@ type regionChange struct {
 
 type regionAdministration func(regionChange, context.Context) error
 
-// administration returns nil for the methods that Handle registers.
+// administration returns the handler of one of the methods above, or nil for any other method.
 func (c regionCall) administration() regionAdministration {
 	switch c.Method {
 	case methodCreateRegion:
@@ -166,6 +166,7 @@ func (c regionChange) awaitJoins(ctx context.Context, locations []string) {
 	probes.Wait()
 }
 
+// found creates the region, with this location as its founder.
 func (c regionChange) found(ctx context.Context) error {
 	n := c.node
 	parent, err := c.parent()

@@ -22,7 +22,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// regionDirectory implements regional.Directory and regional.Admin.
+// regionDirectory finds, calls and manages regions: child fabrics for the rows that only some locations may store. It reads them
+// from the directory of fabrics in the system fabric, and implements regional.Directory and regional.Admin.
 type regionDirectory struct {
 	node     *Node
 	system   atomic.Pointer[hosted]
@@ -235,7 +236,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 			return nil, api.Fail(api.OutsideRegion, "location %s is not a member of region %q", here, ref.Region)
 		}
 		h := n.fabricByID(r.ID)
-		if serves(r.founders, h) && serves(r.parentFounders, h.parent.hosted()) {
+		if isUsableCopy(r.founders, h) && isUsableCopy(r.parentFounders, h.parent.hosted()) {
 			return h, nil
 		}
 		if attempt == 0 {
@@ -254,8 +255,8 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 	}
 }
 
-// serves reports whether a fabric, which may be nil, is an open and complete copy of what one of the founders has created.
-func serves(founders []clock.Origin, h *hosted) bool {
+// isUsableCopy reports whether a fabric, which may be nil, is an open and complete copy of what one of the founders has created.
+func isUsableCopy(founders []clock.Origin, h *hosted) bool {
 	return h != nil && h.lasts.Err() == nil && !h.registered.Load().Joining && h.fabric.Here() && foundedBy(founders, h.fabric)
 }
 

@@ -55,7 +55,7 @@ func (p *parentLink) hosted() *hosted {
 	}
 	parent := p.directory.parentIn(latest, child.reg.ref())
 	h := p.directory.node.fabricByID(parent.ID)
-	if !serves(parent.LiveFounders(), h) {
+	if !isUsableCopy(parent.LiveFounders(), h) {
 		return last
 	}
 	p.last.Store(h)

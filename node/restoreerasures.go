@@ -73,7 +73,7 @@ func (g restoredRegion) erased() ([]string, error) {
 
 // applyErasures removes erased data subjects from the regions that go on from the backup, and from the files of the folder.
 func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
-	regions, err := regionsIn(db, func(reg registration) bool { return r.isolated == nil || reg.serves(*r.isolated) })
+	regions, err := regionsIn(db, func(reg registration) bool { return r.isolated == nil || reg.neededBy(*r.isolated) })
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	}
 	const passes = 20 // a pass ends early if upkeep commits something that is not stable yet
 	for attempt := 1; ; attempt++ {
-		if err := removeUnplaced(ctx, f, e); err != nil {
+		if err := removeAuxiliaryData(ctx, f, e); err != nil {
 			return err
 		}
 		f.SetStable(f.Seen())

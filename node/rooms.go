@@ -27,6 +27,7 @@ func (h *hosted) sendOfRooms(to string, frame []byte) error {
 	return h.node.streams.SendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, maxQueuedControlBytes)
 }
 
+// heardOfRooms delivers a peer's presence frame to the fabric's rooms, on whichever machine runs the fabric.
 func (h *hosted) heardOfRooms(peer string, frame []byte) {
 	if h.remote != nil {
 		h.remote.relay(meshEvent{kind: roomFrame, peer: peer, payload: frame})

@@ -52,6 +52,7 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 	return disk.SyncDir(fs, folder)
 }
 
+// salvageCleaner removes the data of erased or moved persons (data subjects) from a salvage file; see salvage.go.
 type salvageCleaner struct {
 	fs       disk.FS
 	subjects *fabric.SubjectSet

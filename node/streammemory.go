@@ -11,15 +11,17 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// streamMemories has a streamMemory for each fabric that can move, by id. Other locations see no end of their streams at a move,
-// so they repeat nothing for the fabric's next machine.
+// streamMemories keeps, by fabric id, what must survive when a fabric moves to another machine of this location.
+//
+// "Stream" here is the mesh connection to a peer (another location), not a message stream. One machine, the owner, holds these
+// connections, and they stay open during a move. So peers notice nothing, and do not resend what the fabric's old machine knew.
 type streamMemories struct{ byID sync.Map }
 
-// streamMemory is what must outlast the replication runner and the rooms of one machine.
+// streamMemory is the connection state of one fabric.
 type streamMemory struct {
-	generation atomic.Uint32 // see replication.Config
-	guests     presence.Mirror
-	refusal    atomic.Pointer[meshEvent] // the last frame that ends this location's incarnation
+	generation atomic.Uint32             // the last replication.Config.Generation given out
+	presence   presence.Mirror           // which clients of the peers are in which presence rooms
+	refusal    atomic.Pointer[meshEvent] // the last fatal replication.Refuse, such as the notice that this location was evicted
 }
 
 func (m *streamMemories) of(id string) *streamMemory {
@@ -30,7 +32,7 @@ func (m *streamMemories) of(id string) *streamMemory {
 	return entry.(*streamMemory)
 }
 
-// nextGeneration returns the generation for a new runner, which is 0 until the fabric has moved.
+// nextGeneration returns the generation for a new replication runner, which is 0 until the fabric has moved.
 func (m *streamMemories) nextGeneration(id string) uint32 {
 	if entry, ok := m.byID.Load(id); !ok || entry.(*streamMemory).generation.Load() == 0 {
 		return 0
@@ -38,13 +40,16 @@ func (m *streamMemories) nextGeneration(id string) uint32 {
 	return m.of(id).generation.Add(1)
 }
 
-// reserveGeneration returns a generation whose successor only a delegate will use.
+// reserveGeneration returns the value at which another machine starts its counter when it takes the fabric. It also skips the
+// next value, which nextGeneration will return there.
 func (m *streamMemory) reserveGeneration() uint32 { return m.generation.Add(2) - 1 }
 
-// exhausted keeps some generations for the runners that the owner starts.
-func (m *streamMemory) exhausted() bool { return m.generation.Load() > replication.MaxGeneration-1000 }
+// generationsExhausted reports whether the fabric must stop moving away. The last generations are kept for runners on the owner.
+func (m *streamMemory) generationsExhausted() bool {
+	return m.generation.Load() > replication.MaxGeneration-1000
+}
 
-// forget keeps only the generation of a dropped fabric, because its id may return on the same streams.
+// forget keeps only the generation of a dropped fabric, because its id may return on the same connections.
 func (m *streamMemories) forget(id string) {
 	generation := m.of(id).generation.Load()
 	if m.byID.Delete(id); generation > 0 {
@@ -52,16 +57,17 @@ func (m *streamMemories) forget(id string) {
 	}
 }
 
+// down forgets the presence of a peer whose connection has ended.
 func (m *streamMemories) down(peer string) {
 	for _, entry := range m.byID.Range {
-		entry.(*streamMemory).guests.Down(peer)
+		entry.(*streamMemory).presence.Down(peer)
 	}
 }
 
-// record looks at a frame before the fabric gets it.
+// record saves what replay needs of a peer's frame. Call it before the fabric gets the frame.
 func (m *streamMemories) record(h *hosted, peer string, frame mesh.Frame) {
 	if strings.HasPrefix(frame.Fabric, roomsPrefix) {
-		_ = m.of(h.reg.ID).guests.Receive(peer, frame.Payload) // the rooms report a malformed frame
+		_ = m.of(h.reg.ID).presence.Receive(peer, frame.Payload) // a malformed frame is logged when the fabric gets it
 		return
 	}
 	if frame.Class != mesh.Control {
@@ -73,9 +79,9 @@ func (m *streamMemories) record(h *hosted, peer string, frame mesh.Frame) {
 	}
 }
 
-// replay tells a fabric that has moved what its last machine knew, or has missed.
+// replay delivers the saved presence and refusal to a fabric that has just moved, as if the peers had sent them again.
 func (m *streamMemory) replay(h *hosted) {
-	m.guests.Replay(h.heardOfRooms)
+	m.presence.Replay(h.heardOfRooms)
 	if e := m.refusal.Load(); e != nil {
 		h.runner().Frame(e.peer, e.payload)
 	}

@@ -22,6 +22,7 @@ type segmentEntry struct {
 	untilMs int64 // this segment and those before it have all batches before that time
 }
 
+// snapshotEntry is a state from which a restore can replay the log, a "start": either a snapshot or a link.
 type snapshotEntry struct {
 	Object
 	serial int64     // orders snapshots even if a clock was set back

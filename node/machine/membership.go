@@ -84,7 +84,7 @@ func (ms *Membership) List() (list []Status) {
 		if r != nil {
 			s.Detail = r.Unfit
 		} else if p := ms.peers.get(m.ID); p != nil {
-			r = p.last.Load()
+			r = p.lastKnown.Load()
 		}
 		if r != nil {
 			s.About, s.FreeBytes, s.Damaged, s.Behind = r.About, r.FreeBytes, r.Damaged, own.Index-min(r.Index, own.Index)

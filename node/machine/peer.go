@@ -20,14 +20,14 @@ import (
 
 // peer is another machine, and the connections to it besides those of raft.
 type peer struct {
-	member  replicated.Member // without an ID, any machine at the address is accepted
-	link    *link
-	ctx     context.Context
-	close   context.CancelFunc
-	control *http.Transport
-	proxy   *gateway.Proxy
-	latest  atomic.Pointer[report] // nil while it does not answer
-	last    atomic.Pointer[report] // nil if it has never answered
+	member    replicated.Member // without an ID, any machine at the address is accepted
+	link      *link
+	ctx       context.Context
+	close     context.CancelFunc
+	control   *http.Transport
+	proxy     *gateway.Proxy
+	current   atomic.Pointer[report] // nil while it does not answer
+	lastKnown atomic.Pointer[report] // nil if it has never answered
 
 	mu         sync.Mutex
 	streams    context.Context // of the present connections
@@ -150,10 +150,10 @@ func (p *peer) poll(ctx context.Context) *report {
 	defer cancel()
 	r, _ := p.call(limited, reportPath, nil)
 	if r != nil {
-		p.last.Store(r)
+		p.lastKnown.Store(r)
 	}
 	if r != nil || ctx.Err() == nil {
-		p.latest.Store(r)
+		p.current.Store(r)
 	}
 	return r
 }

@@ -108,7 +108,7 @@ func (ps *peers) named(name string) *peer {
 
 // target returns the next hop to a machine, or nil. The owner has the empty name, and may reach a machine that does not answer here.
 func (ps *peers) target(v *view, name string) *peer {
-	if p := ps.named(name); p != nil && p.latest.Load() != nil {
+	if p := ps.named(name); p != nil && p.current.Load() != nil {
 		return p
 	}
 	return ps.owner(v)
@@ -117,7 +117,7 @@ func (ps *peers) target(v *view, name string) *peer {
 // leader returns the peer that says that it leads, or nil. A deposed one may say so for a moment.
 func (ps *peers) leader() (leader *peer, said *report) {
 	for _, p := range ps.all() {
-		if r := p.latest.Load(); r != nil && r.Leader && (said == nil || r.Index > said.Index) {
+		if r := p.current.Load(); r != nil && r.Leader && (said == nil || r.Index > said.Index) {
 			leader, said = p, r
 		}
 	}
@@ -130,7 +130,7 @@ func (ps *peers) reportOf(id string) *report {
 		return ps.state.report()
 	}
 	if p := ps.get(id); p != nil {
-		return p.latest.Load()
+		return p.current.Load()
 	}
 	return nil
 }

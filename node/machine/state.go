@@ -142,6 +142,7 @@ type report struct {
 	ClockTrusted bool                `json:"clockTrusted"`
 }
 
+// follows reports whether the machine has answered and replicates the shared log. That includes the leader.
 func (r *report) follows() bool { return r != nil && len(r.Members) > 0 && !r.Hanging }
 
 func (s *state) report() *report {

@@ -41,7 +41,7 @@ type stores struct {
 	identity identity
 	ctx      context.Context // ends with the first failure of either
 	fail     context.CancelCauseFunc
-	copies   sync.RWMutex // each outgoing copy has a share
+	copies   sync.RWMutex // read-locked during each outgoing copy, so that close waits for it
 }
 
 func logFailure(err error) error { return fmt.Errorf("%w: %w", replicated.ErrLog, err) }

@@ -94,11 +94,11 @@ func (u *upkeep) retention(diskBytes int64) replicated.Retention {
 	keep := replicated.Retention{Needed: math.MaxUint64, NeededByUp: math.MaxUint64, RetainBytes: min(diskBytes/retainedShare, maxRetainedBytes)}
 	for _, p := range u.peers.all() {
 		var index uint64
-		if r := p.last.Load(); r != nil {
+		if r := p.lastKnown.Load(); r != nil {
 			index = r.Index
 		}
 		keep.Needed = min(keep.Needed, index)
-		if r := p.latest.Load(); r.follows() || r != nil && r.Copying {
+		if r := p.current.Load(); r.follows() || r != nil && r.Copying {
 			keep.NeededByUp = min(keep.NeededByUp, index)
 		}
 	}
