@@ -1,18 +1,19 @@
-// Package applylock has the lock that keeps the applies of a fabric apart, and the state that its holder writes.
+// Package applylock is a distributed lock with a lease, and stores the progress of its holder. It allows one apply at a time in a
+// fabric (a database). An apply changes the fabric to match an application's definition, and may take several requests.
 //
 // # Guarantees
 //
-//   - The lock is one strong document. Taking, renewing and checking it all write that document, so its home decides, and they
-//     fail with HomeUnreachable while the home is cut off.
+//   - The lock is one strong document: only one location at a time, its home, may write it. Taking, renewing and checking the
+//     lock all write that document, so they fail with HomeUnreachable while the home is cut off.
 //   - A transaction that calls Lock.Fence commits only under the lock, whatever the clocks show.
-//   - Other steps rely on the lease: their context ends when a renewal fails, which is before the lease expires.
+//   - Other steps of an apply rely on the lease: their context ends when a renewal fails, which is before the lease expires.
 //
 // # Shapes
 //
-//	_system.application/lock             {format, json}  a record
+//	_system.application/lock             {format, json}  a record: the holder, its lease and the last applied version
 //	_system.applieddata/migration:NAME   {format, json}  a Checkpoint
 //	_system.applieddata/data:NAME:N      {format, json}  part N of the bytes of Lock.Store, in base64
-//	_system.applieddata/seed:HASH        {collection}    a seeded key, written by package migration
+//	_system.applieddata/seed:HASH        {collection}    marks a key of the seed data; written by package migration
 //
 // The second collection is not strong, so that an apply depends on one home only. Its writes commit together with a write of the lock,
 // and therefore reach the next holder before the lock does.
@@ -53,7 +54,7 @@ type Request struct {
 // Lock is the lock of a fabric, held by one request. Its methods belong to one goroutine.
 type Lock struct {
 	request Request
-	holder  string
+	holder  string // a random id of this request
 	cancel  context.CancelCauseFunc
 	stopped chan struct{} // closed when renewals have ended
 
@@ -99,7 +100,8 @@ func errLost() error {
 	return errcode.Fail(errcode.ApplicationLocked, "this apply has lost the lock; apply again, which continues from the current state")
 }
 
-// update renews the lease and changes the record, if this request still holds the lock. An expired lease counts until another apply takes over.
+// update renews the lease and changes the record, if this request still holds the lock. An expired lease can be renewed
+// until another apply takes the lock.
 func (l *Lock) update(tx *fabric.Tx, change func(*record)) error {
 	r, err := recordIn(tx)
 	if err != nil {
@@ -114,7 +116,7 @@ func (l *Lock) update(tx *fabric.Tx, change func(*record)) error {
 	return put(tx, reserved.Application, lockKey, r)
 }
 
-// transact runs do in a transaction. It runs do again if it has decided on a stale copy of the record, even if it has failed.
+// transact runs do in a transaction, and retries after a conflict. An error of do is retried too if do read a stale copy of the lock.
 func (l *Lock) transact(ctx context.Context, do func(*fabric.Tx) error) error {
 	for attempt := 1; ; attempt++ {
 		tx, err := l.request.Fabric.Begin(fabric.TxOptions{MaxBytes: maxTxBytes})
@@ -145,7 +147,8 @@ func (l *Lock) renew(ctx context.Context) {
 	}
 }
 
-// updateInBackground commits an update, unless the request has ended its use of the lock. The timeout begins after a running batch.
+// updateInBackground commits an update, unless the request has ended its use of the lock. The timeout does not include
+// the wait for WithoutRenewals.
 func (l *Lock) updateInBackground(ctx context.Context, change func(*record)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,7 +160,8 @@ func (l *Lock) updateInBackground(ctx context.Context, change func(*record)) err
 	return l.transact(ctx, func(tx *fabric.Tx) error { return l.update(tx, change) })
 }
 
-// Fence makes a transaction depend on the lock, and marks the apply as unfinished. The transaction runs inside WithoutRenewals.
+// Fence lets a transaction commit only while this request holds the lock, and marks the apply as unfinished. The caller must run
+// the transaction inside WithoutRenewals.
 func (l *Lock) Fence(tx *fabric.Tx) error {
 	return l.update(tx, func(r *record) { r.Unfinished = true })
 }

@@ -9,12 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// The cells of a query that a deployment has dropped or restarted may be too many for one step. What is left to do is stored under
-// the id 0, which no query has:
+// When a new version of a pipeline drops or restarts a query, the query's cells (its keys and values in the state table) are deleted.
+// Its provisional rows, the early results of windows that are still open, are retracted first, because no final row will follow.
 //
-//	a timer (phase, the prefix of some cells) -> the rest of the first key that is left
+// That may be too much for one step (one transaction), so the remaining key ranges are queued under the id 0, which no query has.
+// The queue is a state.Timers with the phase in place of the time, which puts all retractions first:
+//
+//	(phase, key prefix of the range) -> the key at which to resume, without the prefix
 const (
-	retractPhase = iota // the cells are provisional rows
+	retractPhase = iota // the range holds provisional rows, each of which needs a retraction
 	deletePhase
 )
 
@@ -33,12 +36,12 @@ func (c *chain) drop(table *state.Table) {
 	droppedRanges(table).Insert(deletePhase, c.prefix(), nil)
 }
 
-// removeDropped retracts the provisional rows of dropped queries and deletes their cells. It returns false if the step became full first.
-// Events wait for it, because they may need the room.
+// removeDropped retracts the provisional rows of dropped queries and deletes their cells. It returns false if the step reached its limits first.
+// New events wait until it is done, because the old cells count towards Run.MaxBytes.
 func removeDropped(r *Run) (done bool) {
 	ranges := droppedRanges(r.table)
-	return ranges.Fire(deletePhase, func(phase int64, prefix, timer []byte) bool {
-		from, to, finished := slices.Concat(prefix, timer), state.PrefixEnd(prefix), true
+	return ranges.Fire(deletePhase, func(phase int64, prefix, resumeAt []byte) bool {
+		from, to, finished := slices.Concat(prefix, resumeAt), state.PrefixEnd(prefix), true
 		r.table.Scan(from, to, func(key, cell []byte) bool {
 			if r.full() {
 				to, finished = bytes.Clone(key), false
@@ -76,7 +79,7 @@ func TakeRetractions(table *state.Table, limit int) (rows []Row, err error) {
 	return rows, table.Err()
 }
 
-// nextQuery returns the first chain.prefix after another that has cells, or nil.
+// nextQuery returns the key prefix (chain.prefix) of the next query that has cells, or nil.
 func nextQuery(table *state.Table, after []byte) (prefix []byte) {
 	table.Scan(state.PrefixEnd(after), nil, func(key, _ []byte) bool {
 		if _, n := binary.Uvarint(key); n > 0 {
@@ -87,7 +90,7 @@ func nextQuery(table *state.Table, after []byte) (prefix []byte) {
 	return prefix
 }
 
-// appendOutput appends the arguments of formerOutput.
+// appendOutput encodes the destination of a provisional row, so that the row can be retracted after its query is gone.
 func appendOutput(b []byte, into *pipeline.Stream) []byte {
 	keyField := ""
 	if into.Key >= 0 {
@@ -96,7 +99,7 @@ func appendOutput(b []byte, into *pipeline.Stream) []byte {
 	return appendText(appendText(b, []byte(into.Target)), []byte(keyField))
 }
 
-// formerOutput describes a stream that the current program may not have.
+// formerOutput rebuilds the output stream that appendOutput has encoded. The pipeline may no longer declare it.
 func formerOutput(target, keyField string) *pipeline.Stream {
 	s := &pipeline.Stream{Name: target, Target: target, Output: true, Key: -1, Time: -1}
 	if keyField != "" {
