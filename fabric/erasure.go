@@ -169,7 +169,7 @@ func (e Erasure) Removals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(*schema.Collection) bool { return true })
 }
 
-// UnplacedRemovals is Removals without the placed collections, and so reads little.
+// UnplacedRemovals is Removals for the collections that have no placement, such as that of timers, and so reads little.
 func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(coll *schema.Collection) bool { return coll.Placement == nil })
 }

@@ -27,7 +27,7 @@ type followedBatch struct {
 	heads   []*sequencer.Head // shared with the core until logged is set
 	logged  bool              // it has log entries
 	remote  bool              // some are of other locations, and not marks
-	ahead   bool              // as in published
+	ahead   bool              // the next value of published.ahead
 	records []changelog.Record
 
 	states    []kv.Operation    // on the state records that a core keeps in memory

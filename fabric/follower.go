@@ -13,11 +13,11 @@ import (
 // follower keeps the core of a followed fabric in step with the store. It takes the place of the sequencer, which stays as it
 // was loaded.
 type follower struct {
-	set     *Followers
-	fabric  *Fabric
-	batch   *followedBatch // the one being applied; guarded by Followers.mu
-	applied chan struct{}  // signals a batch to reportDurable; capacity 1
-	early   *Report        // waits for the entries that it speaks of; guarded by the sequencing lock
+	set           *Followers
+	fabric        *Fabric
+	batch         *followedBatch // the one being applied; guarded by Followers.mu
+	applied       chan struct{}  // signals a batch to reportDurable; capacity 1
+	pendingReport *Report        // held until the entries of its Vector are applied; guarded by the sequencing lock
 
 	// reading is locked, after the sequencing lock, while the store is ahead of the core.
 	reading sync.RWMutex
@@ -52,7 +52,7 @@ func (fl *follower) begin() bool {
 	return true
 }
 
-// advance shows a batch that has reached the store.
+// advance makes a batch that has reached the store visible to readers.
 func (fl *follower) advance(b *followedBatch) error {
 	if b.reload {
 		core, err := fl.load(b.core.pub.number + 1)
@@ -134,8 +134,9 @@ func (fl *follower) view(wallMs int64) *View {
 	return &View{core: c, reader: s, state: state, number: state.number, wallMs: wallMs, own: s}
 }
 
-// mark asks the machine that runs the system fabric for a mark. That machine makes none if only marks have arrived, which a
-// freshly loaded core cannot know. So its answer counts until further entries arrive.
+// mark asks the machine that runs the system fabric for a mark: a log entry that only depends on what it has applied (see Mark).
+// That machine writes none if only marks have arrived, which a freshly loaded core cannot know. So one successful call is enough
+// until further entries arrive.
 func (fl *follower) mark(ctx context.Context) error {
 	remote := fl.remote.Load()
 	if fl.marked.Load() == remote {

@@ -95,7 +95,7 @@ func (p *Purge) begin(wallMs int64) (err error) {
 	return cmp.Or(records.err, err)
 }
 
-// advance moves the mark of a subject on, and reports whether the history can be cut there.
+// advance updates the purgeMark of a subject, and reports whether the history can be cut there.
 func (p *Purge) advance(records *subjectRecords, subject string, wallMs int64) (due bool, err error) {
 	c := p.sweep.core
 	mark, found, err := records.purgeMark(subject, c.pub.self)
@@ -166,7 +166,8 @@ func (p *Purge) finish() error {
 	return nil
 }
 
-// cutHistory differs from trim in that it keeps none of the entries back to a whole record.
+// cutHistory deletes the log up to the cut. Unlike trim, it keeps no earlier entries as a base for decoding: emptyEntry makes the
+// entry at the cut self-contained.
 func (p *Purge) cutHistory() error {
 	s := &p.sweep
 	c := s.core
@@ -188,7 +189,7 @@ func (p *Purge) cutHistory() error {
 // vector is stable, the entries that other members wrote concurrently are here too.
 type purgeMark struct {
 	self   clock.Origin // the mark is void for another incarnation
-	line   uint32       // and after a snapshot
+	line   uint32       // Core.line; the mark is also void after a snapshot is installed
 	final  bool
 	atMs   int64
 	order  uint64

@@ -59,7 +59,7 @@ func Mirror(followed *Fabric, r Report) {
 		for number, documents := range r.Filled {
 			c.filling[number] = filling{documents: documents}
 		}
-		p.follower.early = &r
+		p.follower.pendingReport = &r
 		p.follower.adoptReport(c)
 	})
 	p.arrivals.replace(r.Arrivals, r.Self)
@@ -81,11 +81,11 @@ func Mirror(followed *Fabric, r Report) {
 // adoptReport takes over the stable vector and the watermark once their entries are here. Earlier, a session would be told that
 // an entry which is still on its way cannot arrive.
 func (fl *follower) adoptReport(c *Core) {
-	r := fl.early
+	r := fl.pendingReport
 	if r == nil || fl.ended != nil || r.Self != c.pub.self || r.Line != c.line || !c.pub.seen.Dominates(r.Vector) {
 		return
 	}
-	fl.early = nil
+	fl.pendingReport = nil
 	c.watermark = max(c.watermark, r.Watermark)
 	c.pub.stable, c.pub.watermark = c.pub.stable.Max(r.Stable), c.watermark
 	c.show()

@@ -21,14 +21,14 @@ import (
 
 // Tables stores the state tables (package state) of a fabric. They are written with a Transaction and read through a View.
 //
-// A replicated table is written only together with the position of a partition, whose homes follow each other in causal order. So all
-// locations apply its changes in one order, without reads or merge metadata.
+// A replicated table is written only together with the position of a partition, which one location owns at a time, with handovers
+// in causal order. So all locations apply its changes in one order, without reads or merge metadata.
 //
 // Like Streams it belongs to one Core, so callers do not keep it.
 type Tables struct {
 	core        *Core
 	cache       *state.Cache
-	replicates  atomic.Bool   // every member reads cells
+	replicates  atomic.Bool   // every member has feature.Cells
 	run         func() string // names the owner of this core's scratch tables
 	scratches   atomic.Uint64 // how many of them were named
 	collections atomic.Pointer[collectionSet]

@@ -182,7 +182,7 @@ func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 	}
 }
 
-// noteLogged queues a log entry with cells for stripping. Such an entry also proves that every member reads cells.
+// noteLogged queues a log entry with cells for stripping. Such an entry also proves that every member has feature.Cells.
 func (ts *Tables) noteLogged(batch kv.Batch, stamp clock.Stamp) {
 	key := codec.AppendStamp(ts.core.keys.Space(nil, layout.Stripping), stamp)
 	batch.Set(key, nil)
@@ -193,7 +193,7 @@ func (ts *Tables) noteLogged(batch kv.Batch, stamp clock.Stamp) {
 	ts.storeLevel()
 }
 
-// storeLevel records in the open group commit that every member reads cells.
+// storeLevel records in the open group commit that every member has feature.Cells.
 func (ts *Tables) storeLevel() {
 	if !ts.levelStored {
 		ts.core.seq.Set(ts.core.keys.State(layout.StateCells), nil)

@@ -26,14 +26,15 @@ type suspension struct {
 	graceUntil     int64 // until then the peer may still rely on the last flag that was set
 }
 
-// considerSuspension takes whether the fabric is idle at this location, and its vector.
+// considerSuspension decides whether this location wants to suspend heartbeats with the peer. own is its vector.
 func (p *peer) considerSuspension(idle bool, own clock.Vector) {
 	p.idle.wanted = idle && p.ready && p.feature >= feature.IdleHeartbeats && p.heard.vector.Equal(own)
 }
 
 func (s *suspension) agreed() bool { return s.wanted && s.sent && s.received }
 
-// announce returns Heartbeat.Idle. A location that misses a member needs its claims from the others.
+// announce returns Idle for the next heartbeat. It is false while a member is unheard, because the peers' heartbeats must then
+// relay that member's progress reports.
 func (s *suspension) announce(now int64, hearsAll bool) bool {
 	if s.sent = s.wanted && hearsAll; s.sent {
 		s.graceUntil = now + idleReportInterval + deafAfter

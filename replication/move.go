@@ -2,9 +2,9 @@ package replication
 
 import "github.com/selvedge-db/selvedge/fabric/member"
 
-// When a fabric moves within a location, a new Machine (the successor) continues the sessions of its predecessor. Peers see no
-// end of a session, and they drop messages whose counters or monotonic times are below those of the predecessor. So each
-// Config.Generation has its own range of both. This needs no support from the peers.
+// When a fabric moves to another host of its location, a new state machine (Machine), the successor, continues the sessions of its
+// predecessor. Peers see no end of a session, and they drop messages whose counters or monotonic times are below those of the
+// predecessor. So each Config.Generation has its own range of both. This needs no support from the peers.
 
 // Generation 0 has the lower half of each 32-bit counter, because its counters grow with the age of the process.
 const (
@@ -33,8 +33,8 @@ func (c *Config) counterFloor(now Instant) uint32 {
 // becomes negative, and so counts as none.
 func (c *Config) monoOffset() int64 { return int64(c.Generation) * monoRange }
 
-// momentOffset is monoOffset for claims. Relays keep the answers to a claim beyond a restart of its author, whose new clock may
-// show the same time again, so this offset also depends on the start number.
+// momentOffset is monoOffset for claims (progress reports). Relays keep the answers to a claim beyond a restart of its author,
+// whose new clock may show the same time again, so this offset also depends on the start number.
 func (c *Config) momentOffset() int64 { return c.monoOffset() + int64(uint32(c.Start)) }
 
 // mayInheritTrees reports whether peers may hold follow lists of a predecessor, although the fabric has shrunk to a full mesh.

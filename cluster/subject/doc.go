@@ -1,5 +1,8 @@
 // Package subject moves data subjects between regions and erases them.
 //
+// A data subject is a person with the rows that are filed under their name, which is the key prefix REGION:ID. A move gives the
+// subject a new name. A closed name takes no more writes. A write is stable once every location of the region (member) has it.
+//
 // A State plans each step from what the region has stored, and returns a transaction or a message. It keeps nothing in memory, so
 // a crash or an eviction loses no progress. A Runner commits and sends them in production; the simulator does so in virtual time.
 //

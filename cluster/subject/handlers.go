@@ -67,7 +67,7 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 	hash := region.RecordKey(q.Subject)
 	newName := fmt.Sprintf("%s:%016x%08x", q.To, m.Rand.Uint64(), uint32(m.Rand.Uint64()))
 	err = m.commit(ctx, func(s *State) (*fabric.Transaction, error) {
-		r, err := s.unrefused(hash, Link{q.To, q.ID})
+		r, err := s.recordUnlessRefused(hash, Link{q.To, q.ID})
 		if err != nil {
 			return nil, err
 		}
@@ -78,7 +78,7 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 		return p, err
 	}
 	_, err = m.await(ctx, func(s *State) (bool, error) {
-		r, err := s.unrefused(hash, Link{q.To, p.ID})
+		r, err := s.recordUnlessRefused(hash, Link{q.To, p.ID})
 		if err != nil {
 			return false, err
 		}
@@ -93,8 +93,8 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 	return p, err
 }
 
-// unrefused returns a record, or the refusal of its move to a name.
-func (s *State) unrefused(hash string, to Link) (*record, error) {
+// recordUnlessRefused returns a record, or the refusal of its move to a name.
+func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
 	r, err := s.record(hash)
 	if err == nil && slices.Contains(r.Links, to) {
 		err = notMoved("region " + to.Region + " did not accept it: " + cmp.Or(r.Refusal, "its new name is closed"))
@@ -120,7 +120,7 @@ func (m *Member) receive(ctx context.Context, o Offer) (answer *Answer, err erro
 		return answer != nil, err
 	})
 	if err == nil && !answered {
-		err = m.unsettled()
+		err = m.notStableError()
 	}
 	return answer, err
 }
@@ -178,7 +178,7 @@ func (m *Member) close(ctx context.Context, e Erasure) (Part, error) {
 	switch {
 	case err != nil:
 	case e.Earlier:
-		err = m.awaitSettled(ctx, e.Record)
+		err = m.awaitStable(ctx, e.Record)
 	case closed && e.Name != "": // the caller's next query should not find the documents
 		_, err = m.await(ctx, func(s *State) (bool, error) {
 			left, err := removals(s.view, e.Name, 1)

@@ -78,15 +78,15 @@ func (m *Member) await(ctx context.Context, holds func(*State) (bool, error)) (b
 	}
 }
 
-func (m *Member) awaitSettled(ctx context.Context, hash string) error {
+func (m *Member) awaitStable(ctx context.Context, hash string) error {
 	settled, err := m.await(ctx, func(s *State) (bool, error) { return s.Settled(hash) })
 	if err == nil && !settled {
-		return m.unsettled()
+		return m.notStableError()
 	}
 	return err
 }
 
-func (m *Member) unsettled() error {
+func (m *Member) notStableError() error {
 	return errcode.Fail(errcode.RegionUnreachable, "a member of region %s has not received the change yet", m.Fabric.Scope.Region)
 }
 

@@ -165,7 +165,7 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 	}
 }
 
-// sweep sweeps the pending erasures that are not among the earlier ones, and returns all that are swept.
+// sweep runs fabric.Erasure.Sweep for the pending erasures that earlier lacks. Its result is the next call's earlier.
 func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string]bool, error) {
 	erased, err := inspect(ctx, &r.Member, (*State).removing)
 	swept := map[string]bool{}

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// fill offers the machine the messages that it wants, and reports whether the stream may have more. It reads only when a consumer has
+// fill offers the subscription.Machine the messages that it wants, and reports whether the stream may have more. It reads only when a consumer has
 // room: a subscription starts again for each pull, which would otherwise pay for a whole window.
 func (s *runner) fill() (more bool, err error) {
 	s.mu.Lock()

@@ -12,12 +12,12 @@ const maxLeaving = 2000
 
 // Unstored reports whether the position or the cells have changed since the last commit.
 func (l *Lot) Unstored() bool {
-	return l.machine.Unstored() || l.machine.MayPark() || l.leaving.messages > 0 || l.void
+	return l.machine.Unstored() || l.machine.MayPark() || l.leaving.messages > 0 || l.dropPending
 }
 
 // StoreBy returns the time, in Unix milliseconds, from which deliveries wait for the next commit.
 func (l *Lot) StoreBy() (at int64, ok bool) {
-	if l.evicting || l.leaving.messages > min(maxLeaving, l.machine.Window/2) {
+	if l.reparking || l.leaving.messages > min(maxLeaving, l.machine.Window/2) {
 		return 0, true
 	}
 	return l.leaving.due, l.leaving.messages > 0
@@ -51,10 +51,10 @@ func (l *Lot) Prepare(nowMs int64, copyOf func(subscription.ID) (Copy, error)) (
 	c := &Commit{header: l.header, earliest: timer{at: never}}
 	unfinished := l.machine.Park()
 	l.countLeaving(unfinished, nowMs)
-	if l.source != nil && (len(unfinished)+len(l.recalled) > 0 || l.void || !l.machine.Parks) {
+	if l.source != nil && (len(unfinished)+len(l.recalled) > 0 || l.dropPending || !l.machine.Parks) {
 		err := l.source.ReadParked(func(v *View) error {
 			l.refresh(v)
-			c.header, c.Drop, c.updated = l.header, l.void, map[subscription.ID]entry{}
+			c.header, c.Drop, c.updated = l.header, l.dropPending, map[subscription.ID]entry{}
 			w := writer{Commit: c, lot: l, view: v, nowMs: nowMs, copyOf: copyOf, touched: map[uint64]*queue{}, postponed: map[uint64]bool{}}
 			return w.write(unfinished)
 		})
@@ -75,14 +75,14 @@ func (l *Lot) countLeaving(unfinished []subscription.Unfinished, nowMs int64) {
 	for _, u := range unfinished {
 		if u.Parking != subscription.NotParked {
 			l.leaving.add(u.Parking, u.Key, nowMs+u.Wait.Milliseconds())
-			l.evicting = l.evicting || l.recalled[u.ID].queued
+			l.reparking = l.reparking || l.recalled[u.ID].queued
 		}
 	}
 }
 
 // Committed records that a commit is durable, and frees the room of the messages that it has parked.
 func (l *Lot) Committed(c *Commit) {
-	l.header, l.void, l.evicting = c.header, false, false
+	l.header, l.dropPending, l.reparking = c.header, false, false
 	l.unread = earlier(l.unread, c.earliest)
 	for id, e := range c.updated {
 		l.remember(id, e)

@@ -1,4 +1,5 @@
-// Package parking keeps the waiting messages of a subscription in a state table, so that they take no room in its window.
+// Package parking keeps the waiting messages of a subscription in a state table, so that they take no room in its window,
+// the limited set of messages that it holds in memory. A cell is one key and value of that table.
 //
 // A message is parked while it is not due, while it awaits a retry, and in a key-shared subscription while an earlier message of its key
 // is parked for a retry. When its time comes it is recalled into the window. Its cells stay until it is done.
@@ -28,12 +29,12 @@ type Source interface {
 	ReadParked(read func(*View) error) error
 }
 
-// Lot is the parked messages of a subscription or partition. It belongs to the goroutine of its machine.
+// Lot, as in parking lot, is the parked messages of a subscription or partition. It belongs to the goroutine of its subscription.Machine.
 type Lot struct {
-	source  Source // nil for a subscription that parks nothing
-	machine *subscription.Machine
-	header  header // as committed
-	void    bool   // a truncation has removed all messages, and the next commit drops their cells
+	source      Source // nil for a subscription that parks nothing
+	machine     *subscription.Machine
+	header      header // as committed
+	dropPending bool   // a truncation has removed all messages, and the next commit drops their cells
 
 	unread   timer // Recall has seen all earlier timers
 	recalled map[subscription.ID]entry
@@ -43,8 +44,8 @@ type Lot struct {
 	failures map[Ref]failure          // of parked messages; at most as many as the window holds
 	recalls  uint64                   // numbers the recalled messages
 
-	leaving  leaving
-	evicting bool // recalled messages of a queue are leaving, so later ones must not be recalled
+	leaving   leaving
+	reparking bool // recalled messages of a queue are leaving, so later ones must not be recalled
 }
 
 // recalledQueue is the beginning of a queue that is in the window.
@@ -94,10 +95,10 @@ func (l *Lot) reset(h header) {
 func (l *Lot) refresh(v *View) {
 	l.machine.Parks = v.Accepts
 	if l.header.messages > 0 && l.header.newest.Less(v.Truncated) {
-		l.void = true
+		l.dropPending = true
 		l.reset(l.header.emptied())
 	}
-	if l.void {
+	if l.dropPending {
 		v.Table = state.NewTable(state.NewCache(0), 0)
 		v.Table.Begin(&state.Memory{})
 	}

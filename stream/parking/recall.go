@@ -10,7 +10,7 @@ const minRecall = 64
 
 // RecallAt returns when Recall next has work to do, in Unix milliseconds, unless something else happens first.
 func (l *Lot) RecallAt() (at int64, ok bool) {
-	return l.unread.at, l.unread.at != never && !l.evicting && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
+	return l.unread.at, l.unread.at != never && !l.reparking && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
 }
 
 // Recall offers the machine parked messages whose time has come. The machine must have no pending messages to ask for. first reports that
