@@ -43,7 +43,7 @@ func (h *host) Yield() error {
 	switch h.yields++; {
 	case r.table.Bytes() > r.table.stored.core.Streams().Tables().MaxBytes():
 		return ErrNoRoom
-	case r.holds(2):
+	case r.fillsParts(2):
 		return h.commitPart(Progress{Read: r.progress.Read})
 	case h.yields == yieldsPerTurn:
 		r.table.Release()

@@ -257,7 +257,7 @@ func (r *Runner) scan(collection string) error {
 
 // set passes a document to the circuit, or with a nil text its removal.
 func (r *Runner) set(collection, key string, text []byte) error {
-	if r.holds(1) { // a restart repeats the transaction, which changes nothing for the documents before this one
+	if r.fillsParts(1) { // a restart repeats the transaction, which changes nothing for the documents before this one
 		if err := r.circuit.Flush(); err != nil {
 			return err
 		}
@@ -283,8 +283,8 @@ func (r *Runner) visible(collection string, text []byte) value.Value {
 	return value.Null()
 }
 
-// holds reports whether the uncommitted changes fill a number of parts.
-func (r *Runner) holds(parts int) bool {
+// fillsParts reports whether the uncommitted changes fill a number of parts.
+func (r *Runner) fillsParts(parts int) bool {
 	count, bytes := r.sink.Pending()
 	return count >= parts*PartRows || bytes+r.table.DirtyBytes() >= parts*PartBytes
 }

@@ -42,7 +42,7 @@ type execution struct {
 	notBefore time.Duration // the end of the cooldown
 	refreshAt time.Duration // when Request.Every makes the result stale; 0 for never
 	reads     live.Reads
-	upkeep    upkeep
+	strategy  strategy
 }
 
 func newExecution(key executionKey, watch *Watch) *execution {

@@ -39,28 +39,28 @@ func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, becau
 	return plan, ""
 }
 
-// upkeep decides whether an execution gets its next result from a circuit or from a run. Only the leader uses it.
-type upkeep struct {
+// strategy decides whether an execution gets its next result from a circuit or from a run. Only the leader uses it.
+type strategy struct {
 	circuit   *liveCircuit  // nil for none
 	scanned   int64         // documents that runs have read since the last build
 	failures  int           // of circuits
 	notBefore time.Duration // the earliest next build, in monotonic time
 }
 
-// evaluate returns the present rows, and the collections that a run has read for them. They may be the first of a client.
+// evaluate returns the present rows, and the collections that a run has read for them. first is set for a client's first result.
 func (e *execution) evaluate(q *Query, first bool) (rows []string, read map[string]bool, err error) {
-	u := &e.upkeep
+	s := &e.strategy
 	if e.usesCircuit(q, first) {
-		rows, ready, err := u.circuit.rows()
+		rows, ready, err := s.circuit.rows()
 		if ready {
 			return rows, nil, nil
 		}
 		if err != nil { // if the query itself fails, the run says how
-			u.drop(q, err)
+			s.drop(q, err)
 		}
 	}
 	rows, read, scanned, err := q.run()
-	if u.scanned += scanned; err == nil && u.circuit == nil && scanned > buildAbove && q.clock.Monotonic() >= u.notBefore {
+	if s.scanned += scanned; err == nil && s.circuit == nil && scanned > buildAbove && q.clock.Monotonic() >= s.notBefore {
 		e.build(q)
 	}
 	return rows, read, err
@@ -68,7 +68,7 @@ func (e *execution) evaluate(q *Query, first bool) (rows []string, read map[stri
 
 // usesCircuit reports whether the execution has a circuit that can replace the next run.
 func (e *execution) usesCircuit(q *Query, first bool) bool {
-	c := e.upkeep.circuit
+	c := e.strategy.circuit
 	if c == nil || q.caller.Scope() != e.key.Scope || first && c.readsViews() {
 		return false
 	}
@@ -76,34 +76,34 @@ func (e *execution) usesCircuit(q *Query, first bool) bool {
 	return readable
 }
 
-func (u *upkeep) drop(q *Query, cause error) {
-	if u.circuit = nil; !errors.Is(cause, circuitrunner.ErrRebuild) {
-		u.failures++
-		u.notBefore = q.clock.Monotonic() + backoff.Policy{Min: time.Minute, Max: time.Hour}.Delay(u.failures)
+func (s *strategy) drop(q *Query, cause error) {
+	if s.circuit = nil; !errors.Is(cause, circuitrunner.ErrRebuild) {
+		s.failures++
+		s.notBefore = q.clock.Monotonic() + backoff.Policy{Min: time.Minute, Max: time.Hour}.Delay(s.failures)
 	}
 }
 
 // build starts a circuit in the background, if the query can have one.
 func (e *execution) build(q *Query) {
-	u, f := &e.upkeep, e.key.Fabric
+	s, f := &e.strategy, e.key.Fabric
 	plan, _ := Choose(f, q.request, e.key.Strong)
-	if plan == nil || circuitrunner.SourceSize(f, plan) > buildFactor*u.scanned {
+	if plan == nil || circuitrunner.SourceSize(f, plan) > buildFactor*s.scanned {
 		return
 	}
 	env, readable := q.caller.CircuitEnv(plan.Collections)
-	if !readable || q.caller.Scope() != e.key.Scope || !q.registry.room.admit(e.key.Tenant) {
+	if !readable || q.caller.Scope() != e.key.Scope || !q.registry.quota.admit(e.key.Tenant) {
 		return
 	}
-	u.scanned, u.circuit = 0, &liveCircuit{fabric: f, plan: plan, room: &q.registry.room, tenant: e.key.Tenant,
+	s.scanned, s.circuit = 0, &liveCircuit{fabric: f, plan: plan, quota: &q.registry.quota, tenant: e.key.Tenant,
 		requests: make(chan chan<- answer), ended: make(chan struct{})}
-	go u.circuit.run(e.ctx, env)
+	go s.circuit.run(e.ctx, env)
 }
 
 // liveCircuit is the circuit of an execution. Its goroutine builds it, and then brings it up to date whenever the leader asks.
 type liveCircuit struct {
 	fabric   *fabric.Fabric
 	plan     *circuit.Plan
-	room     *room
+	quota    *quota
 	tenant   string
 	requests chan chan<- answer // has a receiver while the circuit is built and has no backlog
 	ended    chan struct{}
@@ -141,7 +141,7 @@ func (c *liveCircuit) rows() (rows []string, ready bool, err error) {
 
 func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
 	defer close(c.ended)
-	s := &scratch{room: c.room, tenant: c.tenant, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
+	s := &scratch{quota: c.quota, tenant: c.tenant, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
 	defer s.close(ctx)
 	if s.table, c.err = circuitrunner.OpenTable(c.fabric, s.id); c.err != nil {
 		return
@@ -158,9 +158,9 @@ func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
 func (c *liveCircuit) catchUp(ctx context.Context, runner *circuitrunner.Runner) (err error) {
 	for current := false; !current && err == nil; {
 		select {
-		case c.room.building <- struct{}{}:
+		case c.quota.building <- struct{}{}:
 			current, err = c.advance(ctx, runner)
-			<-c.room.building
+			<-c.quota.building
 		case <-ctx.Done():
 			return ctx.Err()
 		}

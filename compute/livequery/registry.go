@@ -13,7 +13,7 @@ import (
 // Registry holds the executions of the live queries at a location. The zero value is ready for concurrent use.
 type Registry struct {
 	dispatchers Dispatchers
-	room        room
+	quota       quota
 
 	mu         sync.Mutex
 	executions map[executionKey]*execution

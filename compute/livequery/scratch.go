@@ -26,9 +26,9 @@ const (
 
 var errResultTooLarge = errors.New("the result is too large for a live query")
 
-// room accounts for the circuits of a location. A tenant may take as much as it leaves free, so later tenants find room without
+// quota accounts for the circuits of a location. A tenant may take as much as it leaves free, so later tenants find room without
 // waiting for a query to close. The zero value is ready for concurrent use.
-type room struct {
+type quota struct {
 	building chan struct{} // holds an element for each circuit that works in the background
 
 	mu      sync.Mutex
@@ -42,50 +42,50 @@ type usage struct {
 }
 
 // admit counts a new circuit, unless the tenant has its share.
-func (r *room) admit(tenant string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.building == nil {
-		r.building, r.tenants = make(chan struct{}, maxBuilding), map[string]usage{}
+func (q *quota) admit(tenant string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.building == nil {
+		q.building, q.tenants = make(chan struct{}, maxBuilding), map[string]usage{}
 	}
-	if r.tenants[tenant].circuits >= maxCircuits-r.total.circuits {
+	if q.tenants[tenant].circuits >= maxCircuits-q.total.circuits {
 		return false
 	}
-	r.addLocked(tenant, 1, 0)
+	q.addLocked(tenant, 1, 0)
 	return true
 }
 
 // grow records that a table has changed its size, and reports whether the tenant is within its share of limit.
-func (r *room) grow(tenant string, bytes, limit int64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(tenant, 0, bytes)
-	return r.tenants[tenant].bytes <= limit-r.total.bytes
+func (q *quota) grow(tenant string, bytes, limit int64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.addLocked(tenant, 0, bytes)
+	return q.tenants[tenant].bytes <= limit-q.total.bytes
 }
 
 // leave undoes admit for a circuit whose table had this size.
-func (r *room) leave(tenant string, bytes int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.addLocked(tenant, -1, -bytes); r.tenants[tenant].circuits == 0 {
-		delete(r.tenants, tenant)
+func (q *quota) leave(tenant string, bytes int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.addLocked(tenant, -1, -bytes); q.tenants[tenant].circuits == 0 {
+		delete(q.tenants, tenant)
 	}
 }
 
-func (r *room) addLocked(tenant string, circuits int, bytes int64) {
-	own := r.tenants[tenant]
-	r.tenants[tenant] = usage{own.circuits + circuits, own.bytes + bytes}
-	r.total = usage{r.total.circuits + circuits, r.total.bytes + bytes}
+func (q *quota) addLocked(tenant string, circuits int, bytes int64) {
+	own := q.tenants[tenant]
+	q.tenants[tenant] = usage{own.circuits + circuits, own.bytes + bytes}
+	q.total = usage{q.total.circuits + circuits, q.total.bytes + bytes}
 }
 
 // scratch is the circuitrunner.Sink of a live query. It has the result in memory, and the cells in a scratch table.
 type scratch struct {
 	fabric    *fabric.Fabric
-	room      *room
+	quota     *quota
 	tenant    string
 	id        fabric.TableID
 	table     *circuitrunner.Table
-	accounted int64 // the size of the table as the room knows it
+	accounted int64 // the size of the table as the quota knows it
 	steps     int   // since the last commit
 
 	ids, rows      []string // sorted by ID
@@ -117,7 +117,7 @@ func (s *scratch) Pending() (rows, bytes int) { return 0, 0 }
 
 func (s *scratch) Commit(ctx context.Context, p circuitrunner.Progress) error {
 	growth := s.table.Bytes() - s.accounted
-	if s.accounted += growth; !s.room.grow(s.tenant, growth, s.fabric.Streams().Tables().MaxBytes()) && growth > 0 {
+	if s.accounted += growth; !s.quota.grow(s.tenant, growth, s.fabric.Streams().Tables().MaxBytes()) && growth > 0 {
 		return circuitrunner.ErrNoRoom
 	}
 	if s.steps++; p.Exact && s.steps < spillSteps && s.table.DirtyBytes() < spillBytes && !s.table.Full() {
@@ -130,7 +130,7 @@ func (s *scratch) Commit(ctx context.Context, p circuitrunner.Progress) error {
 
 func (s *scratch) close(ctx context.Context) {
 	_ = circuitrunner.DropTable(context.WithoutCancel(ctx), s.fabric, s.id) // otherwise the next start of the fabric deletes it
-	s.room.leave(s.tenant, s.accounted)
+	s.quota.leave(s.tenant, s.accounted)
 }
 
 // StateBytes returns the size of the state tables that live queries have in a fabric.

@@ -4,10 +4,10 @@ import "testing"
 
 func TestATenantLeavesCircuitsForOthers(t *testing.T) {
 	t.Parallel()
-	var r room
+	var q quota
 	for i, tenant := range []string{"a", "b", "c"} {
 		admitted := 0
-		for r.admit(tenant) {
+		for q.admit(tenant) {
 			admitted++
 		}
 		if want := maxCircuits >> (i + 1); admitted != want {
@@ -19,14 +19,14 @@ func TestATenantLeavesCircuitsForOthers(t *testing.T) {
 func TestATenantLeavesBytesForOthers(t *testing.T) {
 	t.Parallel()
 	const limit = 100
-	var r room
-	if !r.admit("a") || !r.admit("b") || !r.grow("a", 50, limit) || !r.grow("b", 25, limit) {
+	var q quota
+	if !q.admit("a") || !q.admit("b") || !q.grow("a", 50, limit) || !q.grow("b", 25, limit) {
 		t.Fatal("a tenant does not get its share")
 	}
-	if r.grow("a", 1, limit) {
+	if q.grow("a", 1, limit) {
 		t.Error("a tenant gets more than its share")
 	}
-	if r.leave("a", 51); !r.grow("b", 25, limit) || len(r.tenants) != 1 {
-		t.Errorf("a closed circuit still counts: %+v", r.tenants)
+	if q.leave("a", 51); !q.grow("b", 25, limit) || len(q.tenants) != 1 {
+		t.Errorf("a closed circuit still counts: %+v", q.tenants)
 	}
 }

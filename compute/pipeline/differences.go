@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// What language 2 does where language 1 does something else.
+// These texts describe how version 2 of the pipeline language ("language 2") differs from version 1.
 const (
 	threeValuedLogic = "comparisons with null and NOT null give null"
 	dividesIntegers  = "dividing whole numbers drops the remainder"

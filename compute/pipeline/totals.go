@@ -18,6 +18,7 @@ func (p *Program) Totals(s *Stream) (groups []string, ok bool) {
 	return slices.Compact(t.groups), true
 }
 
+// totalsProof walks a program backwards from a stream for Totals, and remembers the streams and fields that have passed.
 type totalsProof struct {
 	program *Program
 	proven  map[*Stream]bool

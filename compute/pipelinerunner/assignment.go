@@ -39,7 +39,7 @@ func (d *Definition) listedMembers(members member.Table) (listed []member.Member
 // assign updates the assignment of the partitions, because members come and go.
 func (s *subscriptionRun) assign() {
 	_, members := s.Fabric.Membership()
-	if s.program.fixed() {
+	if s.program.hasFixedPartitions() {
 		s.set.Assign(fixedAssignment(members))
 		return
 	}

@@ -61,7 +61,7 @@ func (p *Processor) openCells(v *fabric.View) (err error) {
 	if begins {
 		info.name = p.part.Name
 	}
-	if lost || begins && p.program.fixed() {
+	if lost || begins && p.program.hasFixedPartitions() {
 		info.localAt = p.cursor.Home
 	}
 	if lost {

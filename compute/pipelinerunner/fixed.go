@@ -15,8 +15,8 @@ import (
 // With @App:state('local'), the cells of an origin's partition are not replicated, so the partition is fixed to that origin. Once the
 // origin is closed, another location processes the remaining messages with an empty state.
 
-// fixed reports whether the partitions of the program's subscription have local state.
-func (p *Program) fixed() bool { return p.subscribed != "" && p.plan.Program.LocalState }
+// hasFixedPartitions reports whether the partitions of the program's subscription have local state.
+func (p *Program) hasFixedPartitions() bool { return p.subscribed != "" && p.plan.Program.LocalState }
 
 // localPrefix begins the names of the local tables that an incarnation has written. They outlast it, although its last steps may not.
 func localPrefix(writer clock.Origin) string { return writer.String() + "/" }
@@ -45,7 +45,7 @@ func fixedAssignment(members member.Table) *partition.Assignment {
 
 // mayOwn reports whether this location may take a partition.
 func (s *subscriptionRun) mayOwn(part partition.Partition) bool {
-	if !s.program.fixed() {
+	if !s.program.hasFixedPartitions() {
 		return true
 	}
 	self, members := s.Fabric.Membership()

@@ -65,7 +65,7 @@ func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, 
 	self, _ := s.Fabric.Membership()
 	cursor := &Cursor{Home: self, Declaration: s.declaration, SubscriptionID: s.subscription.ID, StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto}
 	var inherited []byte
-	if len(own.State) == 0 && history.previous.Origin != 0 && !s.program.fixed() {
+	if len(own.State) == 0 && history.previous.Origin != 0 && !s.program.hasFixedPartitions() {
 		var ready bool
 		if inherited, ready, err = s.inheritedRecord(v, history); err != nil || !ready {
 			return nil, err
@@ -158,7 +158,7 @@ func (s *subscriptionRun) stepOrHandOver(ctx context.Context, run *partitionRun)
 // handOver marks the partition of a replaced incarnation as final once it has processed all its messages. It reports whether the partition is final.
 func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (final bool, err error) {
 	history := incarnationsOf(s.Fabric, run.owned.Origin) // read before the view opens, so that the view has the whole log of a closed origin
-	if run.handedOver || history.next.Origin == 0 || s.program.fixed() {
+	if run.handedOver || history.next.Origin == 0 || s.program.hasFixedPartitions() {
 		return run.handedOver, nil
 	}
 	v := s.Fabric.View()

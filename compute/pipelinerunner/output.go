@@ -51,7 +51,7 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 		if hasLostStream(v, row) {
 			continue
 		}
-		out.about(v, nil, row.Text)
+		out.setSubject(v, nil, row.Text)
 		if row.Depth >= consumer.MaxDepth {
 			p.run.Faults++
 			out.loopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
@@ -77,16 +77,16 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 	}
 	for _, f := range r.Faults {
 		if f.Event < 0 {
-			out.about(v, nil, nil)
+			out.setSubject(v, nil, nil)
 			out.fault(f.Depth, f.Err.Error())
 			continue
 		}
-		out.about(v, messages[f.Event].Key, messages[f.Event].Payload)
+		out.setSubject(v, messages[f.Event].Key, messages[f.Event].Payload)
 		out.fault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
 	}
 	if late := p.program.plan.Program.Late; late != "" {
 		for _, i := range r.Late {
-			if out.about(v, messages[i].Key, nil); !out.subjectClosed {
+			if out.setSubject(v, messages[i].Key, nil); !out.subjectClosed {
 				out.publishLate(late, messages[i])
 			}
 		}

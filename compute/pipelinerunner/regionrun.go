@@ -195,8 +195,8 @@ func (s *regionStep) exports(row *flow.Row) bool {
 	return global
 }
 
-// about sets the data subject of the following faults and messages, from a key or else from a row.
-func (o *Output) about(v *fabric.View, key, row []byte) {
+// setSubject sets the data subject of the following faults and messages, from a key or else from a row.
+func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 	if o.region == nil {
 		return
 	}

@@ -26,7 +26,7 @@ type partitionRun struct {
 	owned        *partition.Owned        // nil with the placement "everywhere"
 	subscription *partition.Subscription // likewise
 	record       []byte                  // what the partition has stored, as far as the processor knows
-	restUntil    time.Duration           // until then only its own messages cause a step
+	idleUntil    time.Duration           // until then only its own messages cause a step
 
 	// The fields below apply when the partition's location has a later incarnation.
 	timeLimit  int64 // event time is not advanced past this Unix millisecond, so that no event of the next incarnation is late; 0 for no limit

@@ -123,7 +123,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 		return idleInterval, nil
 	}
 	if run := s.owned[part.Name]; run != nil {
-		if left := run.resting(); left > 0 {
+		if left := run.idleTimeLeft(); left > 0 {
 			return left, nil
 		}
 	}
@@ -154,7 +154,7 @@ func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partitio
 		s.owned[part.Name] = run
 	}
 	delay, err = s.stepOrHandOver(ctx, run)
-	run.rest(delay)
+	run.idleFor(delay)
 	return delay, err
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// batches collects cells until a part has had a number of rows, and then releases them in key order, in as many steps as that takes.
+// batches collects cells until a part (one key of PARTITION WITH) has had a number of rows, and then releases them in key order,
+// in as many steps as that takes.
 //
 //	openSpace | part       -> the batch that takes rows
 //	memberSpace | id | key -> a member of a batch

@@ -8,17 +8,17 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Each message wakes the pipeline, but concerns one partition. The others rest: they pass the message, without the checks of ownership
+// Each message wakes the pipeline, but concerns one partition. The others stay idle: they skip the message, without the checks of ownership
 // and time that a step begins with.
 
-// rest lets a partition skip its turns until its next step is due, or its ownership has to be checked again.
-func (r *partitionRun) rest(delay time.Duration) {
-	r.restUntil = r.Clock.Monotonic() + min(delay, partition.PollInterval)
+// idleFor lets a partition skip its turns until its next step is due, or its ownership has to be checked again.
+func (r *partitionRun) idleFor(delay time.Duration) {
+	r.idleUntil = r.Clock.Monotonic() + min(delay, partition.PollInterval)
 }
 
-// resting returns for how long the partition needs no step, or 0. After an error it needs one, which reports it.
-func (r *partitionRun) resting() time.Duration {
-	left := r.restUntil - r.Clock.Monotonic()
+// idleTimeLeft returns for how long the partition needs no step, or 0. After an error it needs one, which reports it.
+func (r *partitionRun) idleTimeLeft() time.Duration {
+	left := r.idleUntil - r.Clock.Monotonic()
 	if left <= 0 || r.processor.Pending() > 0 {
 		return 0
 	}
