@@ -57,7 +57,7 @@ func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
 			return
 		}
 		for _, r := range f.Regions {
-			if c.Placement.Includes(r.Name) && !slices.ContainsFunc(whileRowwise(following), folder{f.analysis, r.Name, o.Var}.rejects) {
+			if c.Placement.Includes(r.Name) && !slices.ContainsFunc(whileRowwise(following), conditionFolder{f.analysis, r.Name, o.Var}.rejects) {
 				f.regions[r.Name] = true
 			}
 		}

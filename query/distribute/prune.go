@@ -84,9 +84,9 @@ func (a *analysis) colocated(loop *ast.For, following []ast.Operation) bool {
 	return false
 }
 
-// folder simplifies conditions under the assumption that rows are in one region. That prunes regions, and also takes the keys and
+// conditionFolder simplifies conditions under the assumption that rows are in one region. That prunes regions, and also takes the keys and
 // values that concern other regions out of a regional part.
-type folder struct {
+type conditionFolder struct {
 	*analysis
 	region string
 	row    *ast.Variable // the assumption holds only for this one; nil for all
@@ -100,7 +100,7 @@ func isTruth(e ast.Expr, want bool) bool {
 }
 
 // fold returns a condition that is true for the same rows.
-func (f folder) fold(cond ast.Expr) ast.Expr {
+func (f conditionFolder) fold(cond ast.Expr) ast.Expr {
 	switch x := cond.(type) {
 	case *ast.Unary:
 		if x.Op == ast.OpNot {
@@ -126,7 +126,7 @@ func (f folder) fold(cond ast.Expr) ast.Expr {
 	return cond
 }
 
-func (f folder) foldLogic(x *ast.Binary) ast.Expr {
+func (f conditionFolder) foldLogic(x *ast.Binary) ast.Expr {
 	l, r, decisive := f.fold(x.L), f.fold(x.R), x.Op == ast.OpOr
 	switch {
 	case isTruth(l, decisive) || isTruth(r, decisive):
@@ -139,7 +139,7 @@ func (f folder) foldLogic(x *ast.Binary) ast.Expr {
 	return &ast.Binary{Op: x.Op, L: l, R: r}
 }
 
-func (f folder) foldList(x *ast.Binary) ast.Expr {
+func (f conditionFolder) foldList(x *ast.Binary) ast.Expr {
 	l, ok := f.assumed(x.L)
 	if !ok {
 		return x
@@ -155,7 +155,7 @@ func (f folder) foldList(x *ast.Binary) ast.Expr {
 }
 
 // narrowed returns a list that has only some of its items. It keeps one that is computed elsewhere, whose variables may be out of scope here.
-func (f folder) narrowed(list ast.Expr, items []ast.Expr) ast.Expr {
+func (f conditionFolder) narrowed(list ast.Expr, items []ast.Expr) ast.Expr {
 	values := make([]value.Value, len(items))
 	for i, item := range items {
 		l, ok := item.(*ast.Literal)
@@ -173,7 +173,7 @@ func (f folder) narrowed(list ast.Expr, items []ast.Expr) ast.Expr {
 }
 
 // decide returns the result of a comparison with a value of another region, or nil.
-func (f folder) decide(field ast.Expr, op ast.Op, other ast.Expr) ast.Expr {
+func (f conditionFolder) decide(field ast.Expr, op ast.Op, other ast.Expr) ast.Expr {
 	l, ok := f.assumed(field)
 	switch {
 	case !ok:
@@ -189,19 +189,19 @@ func (f folder) decide(field ast.Expr, op ast.Op, other ast.Expr) ast.Expr {
 }
 
 // assumed returns the locator of a row that is assumed to be in the region.
-func (f folder) assumed(e ast.Expr) (locator, bool) {
+func (f conditionFolder) assumed(e ast.Expr) (locator, bool) {
 	l, ok := f.locatorOf(e)
 	return l, ok && !l.optional && (f.row == nil || l.row == f.row)
 }
 
 // foreign reports whether no row of the region has a value.
-func (f folder) foreign(l locator, e ast.Expr) bool {
+func (f conditionFolder) foreign(l locator, e ast.Expr) bool {
 	v, known := f.constant(e)
 	return known && l.regionOf(v) != f.region
 }
 
 // foreignPrefix reports whether field is a locator, and text begins with the name of another region and a colon.
-func (f folder) foreignPrefix(field, text ast.Expr) bool {
+func (f conditionFolder) foreignPrefix(field, text ast.Expr) bool {
 	l, ok := f.assumed(field)
 	v, _ := f.constant(text)
 	name, _, found := strings.Cut(v.Str(), ":")
@@ -209,7 +209,7 @@ func (f folder) foreignPrefix(field, text ast.Expr) bool {
 }
 
 // rejects reports whether an operation is a filter that no row of the region passes.
-func (f folder) rejects(o ast.Operation) bool {
+func (f conditionFolder) rejects(o ast.Operation) bool {
 	filter, rejected := o.(*ast.Filter)
 	if rejected {
 		f.eachBinding(filter.Cond, func() { rejected = rejected && isTruth(f.fold(filter.Cond), false) })

@@ -14,7 +14,7 @@ import (
 // addRequests writes the part for each region that can have rows for it.
 func (p *pushdown) addRequests() {
 	for _, r := range p.Regions {
-		f := folder{analysis: p.analysis, region: r.Name}
+		f := conditionFolder{analysis: p.analysis, region: r.Name}
 		if p.err != nil || p.startsElsewhere(r.Name) || slices.ContainsFunc(p.ops, f.rejects) || slices.ContainsFunc(p.ops, f.lacksCollection) {
 			continue
 		}
@@ -40,13 +40,13 @@ func (p *pushdown) startsElsewhere(name string) bool {
 }
 
 // lacksCollection reports whether an operation is a loop over a collection that is placed in other regions only.
-func (f folder) lacksCollection(o ast.Operation) bool {
+func (f conditionFolder) lacksCollection(o ast.Operation) bool {
 	loop, ok := o.(*ast.For)
 	return ok && f.rowOf[loop.Var] != nil && !f.rowOf[loop.Var].Placement.Includes(f.region)
 }
 
 // narrowLists takes the items that lead to no row of the region out of loops such as FOR key IN @keys.
-func (p *pushdown) narrowLists(f folder) (ops []ast.Operation, empty bool) {
+func (p *pushdown) narrowLists(f conditionFolder) (ops []ast.Operation, empty bool) {
 	ops = slices.Clone(p.ops)
 	for i, o := range ops {
 		loop, ok := o.(*ast.For)
@@ -75,7 +75,7 @@ func (p *pushdown) narrowLists(f folder) (ops []ast.Operation, empty bool) {
 }
 
 // specialize rewrites the operations of one block for the region.
-func (f folder) specialize(in []ast.Operation) []ast.Operation {
+func (f conditionFolder) specialize(in []ast.Operation) []ast.Operation {
 	out := slices.Clone(in)
 	for i, o := range out {
 		if filter, ok := o.(*ast.Filter); ok {

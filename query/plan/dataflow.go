@@ -186,7 +186,7 @@ func (d *dataflow) definitions(p *Plan) map[*ast.Variable]ast.Expr {
 	return out
 }
 
-// steady tells whether it does not matter how often, when and whether an expression is computed within one execution.
+// steady reports whether expressions may be moved, repeated or skipped within one execution without changing its outcome.
 func (d *dataflow) steady(list ...ast.Expr) bool {
 	ok := true
 	for _, e := range list {
