@@ -24,7 +24,7 @@ const parkedVersion = 1
 // maxChangedBytes is how much a session parks or recalls between two commits.
 const maxChangedBytes = 1 << 20
 
-// Parked has the messages that a session has passed before they were due. Its changes are committed with the next Progress, so the caller
+// Parked has the messages that a session has set aside before they were due. Its changes are committed with the next Progress, so the caller
 // stores one before it calls Recall for a stream again.
 type Parked struct {
 	tables       map[string]tableSummary // as stored, by Stream.ID

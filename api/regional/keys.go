@@ -42,7 +42,7 @@ func KeysOf(f *fabric.Fabric, collection string) Keys {
 	return Keys{}
 }
 
-// Stored is WholeKey.
+// Stored returns the key under which the collection stores a row; see WholeKey.
 func (k Keys) Stored(key string) string { return WholeKey(k.placement, key) }
 
 // AllStored is Stored for a list, which it does not change.

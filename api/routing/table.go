@@ -29,7 +29,7 @@ type Peers interface {
 	ForwardMQTT(ctx context.Context, conn net.Conn, machine string) bool
 }
 
-// Config is what the node gives.
+// Config is what a Table needs of its machine.
 type Config struct {
 	Self  string // the name of this machine, or Owner
 	Clock env.Clock
@@ -51,17 +51,17 @@ type Table struct {
 }
 
 type route struct {
-	fabric  Fabric
-	machine string
-	exists  bool // a request has found the fabric. Routes of other names are not kept, since any client can make them up
-	load    time.Duration
-	visits  map[*Visit]struct{}
-	short   int             // visits that end by themselves
-	busy    int             // see MarkBusy
-	moving  chan struct{}   // non-nil while requests are held; closed to release them
-	left    chan struct{}   // wakes Drain
-	lasts   context.Context // of the long-lived visits
-	end     context.CancelFunc
+	fabric   Fabric
+	machine  string
+	exists   bool // a request has found the fabric. Routes of other names are not kept, since any client can make them up
+	load     time.Duration
+	visits   map[*Visit]struct{}
+	short    int             // visits that end by themselves
+	busy     int             // see MarkBusy
+	moving   chan struct{}   // non-nil while requests are held; closed to release them
+	left     chan struct{}   // wakes Drain
+	lifetime context.Context // of the long-lived visits
+	end      context.CancelFunc
 }
 
 // NewTable makes a table in which the owner runs every fabric.
@@ -74,13 +74,13 @@ func (t *Table) route(f Fabric) *route {
 	r := t.routes[f]
 	if r == nil {
 		r = &route{fabric: f, visits: map[*Visit]struct{}{}, left: make(chan struct{}, 1)}
-		r.lasts, r.end = context.WithCancel(context.Background())
+		r.lifetime, r.end = context.WithCancel(context.Background())
 		t.routes[f] = r
 	}
 	return r
 }
 
-// prune removes a route that says nothing. The caller holds t.mu.
+// prune removes an unused route, unless its fabric is known to exist or is delegated. The caller holds t.mu.
 func (t *Table) prune(r *route) {
 	if !r.exists && r.machine == Owner && r.moving == nil && len(r.visits) == 0 && r.busy == 0 && t.routes[r.fabric] == r {
 		delete(t.routes, r.fabric)
@@ -120,8 +120,8 @@ func (t *Table) release(r *route) {
 		close(r.moving)
 		r.moving = nil
 	}
-	if r.lasts.Err() != nil {
-		r.lasts, r.end = context.WithCancel(context.Background())
+	if r.lifetime.Err() != nil {
+		r.lifetime, r.end = context.WithCancel(context.Background())
 	}
 	t.prune(r)
 }

@@ -69,19 +69,19 @@ func TestDrainHoldsRequestsUntilSet(t *testing.T) {
 		var short Visit
 		expect(t, table.Enter(&short, shop, Running), nil)
 		time.AfterFunc(time.Second, func() { short.Finish(RequestWork) })
-		lasts, leave, err := table.Attach(t.Context(), shop)
+		lifetime, leave, err := table.Attach(t.Context(), shop)
 		expect(t, err, nil)
-		context.AfterFunc(lasts, leave)
+		context.AfterFunc(lifetime, leave)
 		expect(t, drain(table, false), nil)
-		expect(t, lasts.Err(), context.Canceled)
+		expect(t, lifetime.Err(), context.Canceled)
 		if load := table.Load()[shop]; load != RequestWork {
 			t.Errorf("the load is %s after one request", load)
 		}
 		expect(t, table.Enter(new(Visit), shop, Contents), ErrMoving)
 		time.AfterFunc(time.Second, func() { table.Set(shop, Owner) })
-		lasts, _, err = table.Attach(t.Context(), shop)
+		lifetime, _, err = table.Attach(t.Context(), shop)
 		expect(t, err, nil)
-		expect(t, lasts.Err(), nil)
+		expect(t, lifetime.Err(), nil)
 	})
 }
 
@@ -90,7 +90,7 @@ func TestOnlyAForcedDrainEndsWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table, leases := NewTable(Config{Clock: env.RealClock()}), leaseSet{}
 		table.SetLeases(leases)
-		lasts, _, _ := table.Attach(t.Context(), shop)
+		lifetime, _, _ := table.Attach(t.Context(), shop)
 		aborted, abort := context.WithCancel(t.Context())
 		v := Visit{Abort: abort}
 		expect(t, table.Enter(&v, shop, Running), nil)
@@ -101,9 +101,9 @@ func TestOnlyAForcedDrainEndsWork(t *testing.T) {
 			v.Leave()
 		}()
 		expect(t, drain(table, false), ErrBusy)
-		expect(t, errors.Join(lasts.Err(), aborted.Err(), table.Enter(&v, shop, Running)), nil)
+		expect(t, errors.Join(lifetime.Err(), aborted.Err(), table.Enter(&v, shop, Running)), nil)
 		expect(t, drain(table, true), nil)
-		if lasts.Err() == nil || aborted.Err() == nil || leases[shop] {
+		if lifetime.Err() == nil || aborted.Err() == nil || leases[shop] {
 			t.Error("work has outlived a forced drain")
 		}
 	})

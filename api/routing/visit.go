@@ -36,10 +36,10 @@ type Visit struct {
 	Machine  string
 	Followed bool
 
-	table   *Table
-	route   *route
-	lasts   context.Context
-	lasting bool
+	table    *Table
+	route    *route
+	lifetime context.Context
+	lasting  bool
 }
 
 // Enter makes Drain wait for a request until Leave. It fails with ErrMoving or *Elsewhere. Entering again has no effect.
@@ -71,7 +71,7 @@ func (t *Table) register(v *Visit, f Fabric, need Need) error {
 	case need == Running && v.Followed:
 		return &Elsewhere{r.machine}
 	}
-	v.table, v.route, v.lasts, v.lasting = t, r, r.lasts, false
+	v.table, v.route, v.lifetime, v.lasting = t, r, r.lifetime, false
 	r.visits[v] = struct{}{}
 	r.short++
 	return nil
@@ -85,7 +85,7 @@ func (v *Visit) Linger() context.Context {
 	v.table.mu.Lock()
 	defer v.table.mu.Unlock()
 	v.endShort()
-	return v.lasts
+	return v.lifetime
 }
 
 // endShort takes the visit out of the short ones, and wakes Drain. The caller holds the table's lock.
@@ -101,7 +101,7 @@ func (v *Visit) endShort() {
 }
 
 // Drained reports whether Drain has told the request to end. The visit may be nil.
-func (v *Visit) Drained() bool { return v != nil && v.lasts != nil && v.lasts.Err() != nil }
+func (v *Visit) Drained() bool { return v != nil && v.lifetime != nil && v.lifetime.Err() != nil }
 
 // Leave ends the visit, if it has begun.
 func (v *Visit) Leave() { v.leave(false, 0) }
@@ -141,9 +141,9 @@ func (t *Table) AwaitMove(ctx context.Context, f Fabric) error {
 	}
 }
 
-// Attach begins the visit of a long-lived connection, and waits for that during a move. When lasts ends, the connection must
+// Attach begins the visit of a long-lived connection, and waits for that during a move. When lifetime ends, the connection must
 // end and call leave, which may be called more than once. ctx bounds only the wait. The error is *Elsewhere or that of ctx.
-func (t *Table) Attach(ctx context.Context, f Fabric) (lasts context.Context, leave func(), err error) {
+func (t *Table) Attach(ctx context.Context, f Fabric) (lifetime context.Context, leave func(), err error) {
 	v := new(Visit)
 	for {
 		if err = t.Enter(v, f, Running); err == nil {
