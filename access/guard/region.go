@@ -11,7 +11,7 @@ import (
 // Region guards the writes in the region of that name. It is empty for other fabrics.
 type Region string
 
-// Store is the function Store for the region.
+// Store is like the package's Store, but checks each write under the key that the region stores.
 func (name Region) Store(inner rows.Store, r *policy.Rights) rows.Store {
 	guarded := Store(inner, r)
 	if s, ok := guarded.(*store); ok {
@@ -20,7 +20,7 @@ func (name Region) Store(inner rows.Store, r *policy.Rights) rows.Store {
 	return guarded
 }
 
-// Transaction is the function Transaction for the region.
+// Transaction is like the package's Transaction, but checks each write under the key that the region stores.
 func (name Region) Transaction(inner rows.Transaction, r *policy.Rights) rows.Transaction {
 	guarded := Transaction(inner, r)
 	if t, ok := guarded.(*transaction); ok {
