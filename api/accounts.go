@@ -61,14 +61,14 @@ func (s *Service) Users(_ context.Context, c *Call) ([]User, error) {
 	}
 	out, err := s.access.Users(c.Tenant)
 	if limited {
-		out = slices.DeleteFunc(out, func(u User) bool { return !s.owns(c, c.HolderOf(u.Name, false)) })
+		out = slices.DeleteFunc(out, func(u User) bool { return !s.Owns(c, c.HolderOf(u.Name, false)) })
 	}
 	return out, orNil(err)
 }
 
 // User describes one user of the tenant.
 func (s *Service) User(_ context.Context, c *Call, name string) (User, error) {
-	if limited, err := s.limited(c); err != nil || limited && !s.owns(c, c.HolderOf(name, false)) {
+	if limited, err := s.limited(c); err != nil || limited && !s.Owns(c, c.HolderOf(name, false)) {
 		return User{}, cmp.Or(err, error(Fail(UserNotFound, "%s", quote(name))))
 	}
 	out, err := s.access.User(c.Tenant, name)
@@ -135,14 +135,14 @@ func (s *Service) Keys(_ context.Context, c *Call) ([]Key, error) {
 	}
 	out, err := s.access.Keys(c.Tenant)
 	if limited {
-		out = slices.DeleteFunc(out, func(k Key) bool { return !s.owns(c, c.HolderOf(k.ID, true)) })
+		out = slices.DeleteFunc(out, func(k Key) bool { return !s.Owns(c, c.HolderOf(k.ID, true)) })
 	}
 	return out, orNil(err)
 }
 
 // Key describes one API key.
 func (s *Service) Key(_ context.Context, c *Call, id string) (Key, error) {
-	if limited, err := s.limited(c); err != nil || limited && !s.owns(c, c.HolderOf(id, true)) {
+	if limited, err := s.limited(c); err != nil || limited && !s.Owns(c, c.HolderOf(id, true)) {
 		return Key{}, cmp.Or(err, error(Fail(APIKeyNotFound, "%s", quote(id))))
 	}
 	out, err := s.access.Key(c.Tenant, id)
@@ -198,7 +198,7 @@ func IsAccessToken(password string) bool { return access.IsAccessToken(password)
 func (s *Service) CreateAccessToken(ctx context.Context, c *Call, user, label string, until int64) (AccessToken, error) {
 	err := whole(c)
 	if err == nil {
-		err = s.ownOrRoot(c, c.HolderOf(user, false))
+		err = s.RequireOwnerOrRoot(c, c.HolderOf(user, false))
 	}
 	if err != nil {
 		return AccessToken{}, err
@@ -209,7 +209,7 @@ func (s *Service) CreateAccessToken(ctx context.Context, c *Call, user, label st
 
 // AccessTokens lists the access tokens of a user.
 func (s *Service) AccessTokens(_ context.Context, c *Call, user string) ([]AccessToken, error) {
-	if err := s.ownOrRoot(c, c.HolderOf(user, false)); err != nil {
+	if err := s.RequireOwnerOrRoot(c, c.HolderOf(user, false)); err != nil {
 		return nil, err
 	}
 	all, err := s.access.AccessTokens(c.Tenant, user)

@@ -133,7 +133,7 @@ func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric
 
 // answer fills in an item from the outcome of its write.
 func (b *bulkWrite) answer(ctx context.Context, w *fabric.Write, outcome *fabric.Outcome, item *Item) {
-	c, result, err := b.call, &outcome.Result, b.call.redactError(outcome.Err)
+	c, result, err := b.call, &outcome.Result, b.call.RedactError(outcome.Err)
 	if !outcome.Replayed.IsZero() {
 		c.committed(&fabric.Receipt{Stamp: outcome.Replayed, Replayed: true})
 		if c.isRestricted(b.collection) {
@@ -146,7 +146,7 @@ func (b *bulkWrite) answer(ctx context.Context, w *fabric.Write, outcome *fabric
 }
 
 func (b *bulkWrite) failPending(err error) {
-	e := AsError(b.call.redactError(err))
+	e := AsError(b.call.RedactError(err))
 	for _, position := range b.pending.Positions {
 		b.items[position].Err = e
 	}

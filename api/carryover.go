@@ -24,8 +24,8 @@ type endedTransaction struct {
 // TakeCarryover must be called after the fabric is drained and its runners have stopped.
 func (s *Service) TakeCarryover(f routing.Fabric) *Carryover {
 	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area()
-	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.functions.logOf(area).State()}
-	s.functions.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, its lines would be published again
+	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.Compute.Log(f.Tenant, f.Name).State()}
+	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, its lines would be published again
 	s.finished.mu.Lock()
 	defer s.finished.mu.Unlock()
 	for i := range finishedKept {
@@ -43,7 +43,7 @@ func (c *Carryover) Restore(s *Service) {
 	}
 	area := (&Call{Tenant: c.Fabric.Tenant, FabricName: c.Fabric.Name}).area()
 	s.queries.SetTracking(area, c.Tracking)
-	s.functions.logOf(area).Restore(c.Log)
+	s.Compute.Log(c.Fabric.Tenant, c.Fabric.Name).Restore(c.Log)
 	for _, t := range c.Transactions {
 		owner := lease.Owner{Tenant: c.Fabric.Tenant, Fabric: c.Fabric.Name, User: string(t.User), Rights: string(t.Rights)}
 		if _, known := s.finished.find(owner, t.ID); !known {

@@ -376,7 +376,7 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 // after ends a verb that changed something but has no receipt.
 func (s *Service) after(c *Call, err error) error {
 	if err != nil {
-		return AsError(c.redactError(err))
+		return AsError(c.RedactError(err))
 	}
 	c.saw(c.Fabric.Seen())
 	return nil

@@ -85,7 +85,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 			}
 		}
 		if write && queryGrows(text) {
-			if err := limitError(c, c.work.CheckStorage()); err != nil {
+			if err := c.CheckStorage(); err != nil {
 				return err
 			}
 		}

@@ -23,13 +23,13 @@ type EndUsers struct {
 }
 
 func newEndUserRegistry(cfg *Config, s *Service) *enduser.Registry {
-	return enduser.New(enduser.Config{Access: func() *access.Access { return s.access }, Send: s.functions.sender.Send, Clock: cfg.Env.Clock, Log: s.functions.log,
+	return enduser.New(enduser.Config{Access: func() *access.Access { return s.access }, Send: s.Compute.Sender.Send, Clock: cfg.Env.Clock, Log: s.Compute.Logger,
 		Fabric: func(tenant, name string) (*fabric.Fabric, error) { return s.planet.Fabric(tenant, name) }})
 }
 
 // Issuers returns the issuers of the fabric by name.
 func (u EndUsers) Issuers() (map[string]Issuer, error) {
-	if err := administers(u.Call); err != nil {
+	if err := u.Call.RequireAdmin(); err != nil {
 		return nil, err
 	}
 	all, err := enduser.Issuers(u.Call.Fabric)
@@ -50,7 +50,7 @@ func (u EndUsers) Issuer(name string) (Issuer, error) {
 // SetIssuer creates or replaces an issuer, and returns its normal form. The warning says why it has no keys yet.
 func (u EndUsers) SetIssuer(ctx context.Context, name string, d Issuer) (stored Issuer, warning string, err error) {
 	s, c := u.Service, u.Call
-	if err := administers(c); err != nil {
+	if err := c.RequireAdmin(); err != nil {
 		return d, "", err
 	}
 	if d, err = d.Check(name); err != nil {
@@ -68,7 +68,7 @@ func (u EndUsers) SetIssuer(ctx context.Context, name string, d Issuer) (stored 
 
 // DropIssuer removes an issuer. Its tokens end, with the tickets that derive from them.
 func (u EndUsers) DropIssuer(ctx context.Context, name string) error {
-	if err := administers(u.Call); err != nil {
+	if err := u.Call.RequireAdmin(); err != nil {
 		return err
 	}
 	err := enduser.DropIssuer(ctx, u.Call.Fabric, name)
@@ -79,13 +79,13 @@ func (u EndUsers) DropIssuer(ctx context.Context, name string) error {
 // Revoke ends the tickets and provider tokens that a subject has now.
 func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 	s, c := u.Service, u.Call
-	if err := administers(c); err != nil {
+	if err := c.RequireAdmin(); err != nil {
 		return err
 	}
 	if err := enduser.PrepareRevocations(ctx, c.Fabric); err != nil {
 		return AsError(err)
 	}
-	_, err := runTx(ctx, s, c, stream.Acks{}, func() error { return s.endUsers.Revoke(c.joined.state.Tx(), subject) })
+	_, err := s.RunTx(ctx, c, stream.Acks{}, func() error { return s.endUsers.Revoke(c.joined.state.Tx(), subject) })
 	return orNil(err)
 }
 

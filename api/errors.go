@@ -178,3 +178,5 @@ func AsError(err error) *Error { return errcode.From(err) }
 func AppendText(dst []byte, s string) []byte { return errcode.AppendText(dst, s) }
 
 func quote(text string) string { return errcode.Quote(text) }
+
+func orNil(err error) error { return errcode.OrNil(err) }

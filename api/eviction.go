@@ -22,7 +22,7 @@ type EvictedFabric struct {
 
 // EvictFromPlanet evicts locations from the fabrics of all tenants.
 func (s *Service) EvictFromPlanet(ctx context.Context, c *Call, e Eviction) ([]EvictedFabric, error) {
-	if err := requirePlanetAdmin(c); err != nil {
+	if err := c.RequirePlanetAdmin(); err != nil {
 		return nil, err
 	}
 	if c.Tenant != s.access.Home() {

@@ -183,11 +183,3 @@ func (s *Service) SetMetadata(ctx context.Context, c *Call, metadata value.Value
 	}
 	return orNil(s.planet.SetFabricMetadata(ctx, c.Tenant, c.FabricName, metadata))
 }
-
-// orNil keeps a nil error nil on its way into the catalogue.
-func orNil(err error) error {
-	if err == nil {
-		return nil
-	}
-	return AsError(err)
-}

@@ -19,8 +19,8 @@ type PartitionInfo struct {
 	Backlog       int64  // messages that are not acknowledged, as far as this location knows
 	BlockedReason string // why no location can handle it now; empty if one can
 
-	State     pipelinerunner.Status // set by the verbs of pipelines
-	partition string                // Partition.Name
+	State pipelinerunner.Status // set by the verbs of pipelines
+	ID    string                // Partition.Name, which is stored
 }
 
 // withGlobal adds the global subscriptions to a list of local ones: the one named only, or all when only is empty.
@@ -29,7 +29,7 @@ func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, on
 		if g.Spec.Pipeline != "" && !readsWorker(c, g.Spec.Pipeline) {
 			return nil
 		}
-		info, err := s.describeGlobal(c, v, coll, g)
+		info, err := s.DescribeGlobal(c, v, coll, g)
 		list = append(list, info)
 		return err
 	}
@@ -45,7 +45,8 @@ func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, on
 	return list, err
 }
 
-func (s Streams) describeGlobal(c *Call, v *fabric.View, coll *fabric.Collection, g *partition.Subscription) (SubscriptionInfo, error) {
+// DescribeGlobal describes a global subscription. It checks no rights.
+func (s Streams) DescribeGlobal(c *Call, v *fabric.View, coll *fabric.Collection, g *partition.Subscription) (SubscriptionInfo, error) {
 	out := SubscriptionInfo{Name: g.Name, SubscriptionSpec: g.Spec}
 	skipped, err := g.Skipped(v, coll)
 	if err != nil {
@@ -77,7 +78,7 @@ func (s Streams) describeGlobal(c *Call, v *fabric.View, coll *fabric.Collection
 			continue // no location has needed it yet
 		}
 		home, _ := members.ByOrigin(status.Home)
-		info := PartitionInfo{Name: p.Name, partition: p.Name, Home: state.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&state, &home)}
+		info := PartitionInfo{Name: p.Name, ID: p.Name, Home: state.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&state, &home)}
 		if p.Origin != 0 {
 			info.Name = state.Names[p.Origin]
 		}

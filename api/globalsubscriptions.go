@@ -127,8 +127,8 @@ func (s Streams) admitGlobal(c *Call, l stream.Log) error {
 	})
 }
 
-// removeGlobal removes a global subscription that has no consumers at this location.
-func (s Streams) removeGlobal(ctx context.Context, c *Call, g *partition.Subscription) error {
+// RemoveGlobal removes a global subscription that has no consumers at this location. It checks no rights.
+func (s Streams) RemoveGlobal(ctx context.Context, c *Call, g *partition.Subscription) error {
 	coordinator, err := s.service.delivery(c.Tenant, c.FabricName)
 	if err != nil {
 		return err

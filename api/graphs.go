@@ -54,7 +54,7 @@ func (s *Service) atomically(ctx context.Context, c *Call, o rows.CommitOptions,
 		}
 		_ = ended.Close() // it only frees
 	}
-	e := AsError(c.redactError(err))
+	e := AsError(c.RedactError(err))
 	e.Index = -1
 	return nil, e
 }

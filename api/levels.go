@@ -66,7 +66,7 @@ func (c *Call) parseCopies(text string) error {
 // refuseCopies refuses a write to a local collection or stream that asks for copies at other locations. A function decides by itself
 // what it keeps locally.
 func refuseCopies(c *Call, collection string) error {
-	if c.copies < 2 || c.inFunction {
+	if c.copies < 2 || c.InFunction {
 		return nil
 	}
 	if coll, ok := c.Fabric.Collection(collection); ok && isLocalOnly(coll) {

@@ -36,7 +36,7 @@ func Nearest(s *Service, c *Call, fabric string, to *Point) ([]Near, error) {
 		return nil, AsError(err)
 	}
 	if fabric != SystemFabric && rights.Nothing() {
-		return nil, noFabric(fabric)
+		return nil, NoFabric(fabric)
 	}
 	list, err := s.holders(c.Tenant, fabric)
 	if err != nil {

@@ -162,7 +162,7 @@ func (s *Service) decides(c *Call) error {
 
 // SetLink bends one direction of a link; only dev can.
 func (s *Service) SetLink(ctx context.Context, c *Call, from, to string, change LinkChange) error {
-	if err := requirePlanetAdmin(c); err != nil {
+	if err := c.RequirePlanetAdmin(); err != nil {
 		return err
 	}
 	if st := change.State; st != nil && *st != "up" && *st != "cut" {
@@ -181,7 +181,7 @@ func (s *Service) SetLink(ctx context.Context, c *Call, from, to string, change 
 
 // HealAll takes all cuts back; only dev can.
 func (s *Service) HealAll(ctx context.Context, c *Call) error {
-	if err := requirePlanetAdmin(c); err != nil {
+	if err := c.RequirePlanetAdmin(); err != nil {
 		return err
 	}
 	return orNil(s.planet.HealAll(ctx))
@@ -210,7 +210,7 @@ func (s *Service) SetAnchor(ctx context.Context, c *Call, location string, force
 
 // Backup writes a copy of everything to a new folder on this machine, or to s3://BUCKET/PATH.
 func (s *Service) Backup(ctx context.Context, c *Call, folder string) error {
-	if err := requirePlanetAdmin(c); err != nil {
+	if err := c.RequirePlanetAdmin(); err != nil {
 		return err
 	}
 	if folder == "" || strings.ContainsRune(folder, 0) {

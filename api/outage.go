@@ -37,3 +37,17 @@ func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) er
 	return replicationTimeout(err, "this location cannot show the newest state of %s: it waited for %s, which may have written to it; "+
 		"Selvedge-Consistency: session shows what is here", quote(d.collection), locationNames(unmet))
 }
+
+// Synchronize waits until all locations have the writes of this one, and this one has theirs. If some do not answer, silent names them.
+func (s *Service) Synchronize(ctx context.Context, c *Call) (silent string, err error) {
+	ctx, stop := c.Fabric.Promises().WhileHomesAnswer(FailFast(ctx), nil)
+	defer stop()
+	err = awaitLocations(ctx, s, c, replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere})
+	if err == nil {
+		err = awaitLocations(ctx, s, c, replication.Want{Fresh: true, Now: true})
+	}
+	if unmet := (*replication.Unmet)(nil); errors.As(err, &unmet) {
+		silent = locationNames(unmet)
+	}
+	return silent, orNil(err)
+}

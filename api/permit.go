@@ -83,8 +83,8 @@ func (c *Call) may(collection string, right policy.Right) error {
 	return nil
 }
 
-// noFabric is the error for a missing fabric. A caller without any right in a fabric gets it too, so as not to learn that it exists.
-func noFabric(name string) error {
+// NoFabric is the error for a missing fabric. A caller without any right in a fabric gets it too, so as not to learn that it exists.
+func NoFabric(name string) error {
 	return Fail(FabricNotFound, "fabric %q is not at this location", name)
 }
 
@@ -301,14 +301,14 @@ func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transact
 	receipt, err := c.Fabric.Commit(ctx, t)
 	c.work.Exclude(c.work.Now() - began - time.Duration(len(t.Writes)+len(t.Points)+len(t.Messages))*writeWork)
 	if err != nil {
-		return receipt, c.redactError(err)
+		return receipt, c.RedactError(err)
 	}
 	c.committed(&receipt)
 	return receipt, nil
 }
 
-// redactError removes from an error of the fabric any data that the caller may not see.
-func (c *Call) redactError(err error) error {
+// RedactError removes from an error of the fabric any data that the caller may not see.
+func (c *Call) RedactError(err error) error {
 	if c.Rights == nil || err == nil {
 		return err
 	}
@@ -328,8 +328,8 @@ func hidesData(rights *policy.Rights, collection string) bool {
 	return collection != queryworker.Collection && collection != GraphsCollection && !rights.Collection(collection).SeesAll()
 }
 
-// redactError is Call.redactError within a transaction.
-func (j *joined) redactError(err error) error {
+// RedactError is Call.RedactError within a transaction.
+func (j *joined) RedactError(err error) error {
 	if j.rights == nil {
 		return err
 	}

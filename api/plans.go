@@ -1,10 +1,7 @@
 package api
 
 import (
-	"context"
 	"log/slog"
-	"slices"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/metering"
@@ -13,9 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/rows"
 )
-
-// Plan is a named set of limits for tenants.
-type Plan = access.Plan
 
 // limitsByPlan returns the limits of a tenant's plan, or nil without a plan. It ignores limits that a later version has added.
 func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLimits {
@@ -31,44 +25,6 @@ func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLi
 		*l.Of(out) = plan.Limits[l.Name]
 	}
 	return out
-}
-
-// Plans lists the plans of the planet.
-func (s *Service) Plans(c *Call) ([]Plan, error) {
-	if err := requirePlanetAdmin(c); err != nil {
-		return nil, err
-	}
-	out, err := access.PlansOf(s.access).List()
-	return out, orNil(err)
-}
-
-// SetPlan makes or replaces a plan.
-func (s *Service) SetPlan(ctx context.Context, c *Call, p Plan) error {
-	if err := requirePlanetAdmin(c); err != nil {
-		return err
-	}
-	all := metering.All()
-	for name, limit := range p.Limits {
-		if !slices.ContainsFunc(all, func(l metering.Limit) bool { return l.Name == name }) {
-			var names []string
-			for _, l := range all {
-				names = append(names, l.Name)
-			}
-			return Fail(BadParameter, "limits.%s: want one of %s", quote(name), strings.Join(names, ", "))
-		}
-		if limit <= 0 {
-			return Fail(BadParameter, "limits.%s is %d: want more than zero; leave it out for no limit", name, limit)
-		}
-	}
-	return orNil(access.PlansOf(s.access).Set(ctx, p))
-}
-
-// DropPlan removes a plan that no tenant has.
-func (s *Service) DropPlan(ctx context.Context, c *Call, name string) error {
-	if err := requirePlanetAdmin(c); err != nil {
-		return err
-	}
-	return orNil(access.PlansOf(s.access).Drop(ctx, name))
 }
 
 // limitUse returns a tenant's current use of each limit.

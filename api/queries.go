@@ -71,7 +71,7 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 	if asksAttributes(r.Text) {
 		out.UserAttributes, out.KeyAttributes = s.access.QueryAttributes(c.Identity)
 	}
-	out.Turn = c.work.Turn(!c.inFunction) // a throttled function would hold its sandbox
+	out.Turn = c.work.Turn(!c.InFunction) // a throttled function would hold its sandbox
 	if called := scriptsOf(s, c, r.Text); called != nil {
 		out.Scripts = called
 	}

@@ -103,7 +103,7 @@ func (s *Service) ChangeQuery(ctx context.Context, c *Call, name, kind string, t
 		return QueryWorker{}, err
 	}
 	shelf := s.shelf(c)
-	if administers(c) != nil {
+	if c.RequireAdmin() != nil {
 		shelf = shelf.ForEditor(c.Identity.User)
 	}
 	w, seen, err := shelf.Change(ctx, name, text, parameter)

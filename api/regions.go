@@ -190,7 +190,7 @@ func (r Regions) forget(fabrics ...string) {
 	s, tenant := r.Service, r.Call.Tenant
 	for _, name := range fabrics {
 		s.states.drop(tenant, name)
-		s.functions.dropLog(tenant, name)
+		s.Compute.dropLog(tenant, name)
 	}
 	there := func(o lease.Owner) bool { return o.Tenant == tenant && slices.Contains(fabrics, o.Fabric) }
 	s.cursors.Evict(there)

@@ -11,11 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// runTx runs do in a transaction that the call joins, and whose commit
+// RunTx runs do in a transaction that the call joins, and whose commit
 // acknowledges messages. It runs do again after a write conflict, and when the
 // sandbox process was lost. revise puts the committed revisions into JSON that
 // contains documents of the transaction.
-func runTx(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
+func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, lost := 1, 0; err == nil; attempt++ {
 		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong}
@@ -67,3 +67,36 @@ func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions
 	c.work.Exclude(c.work.Now() - began - writeWork)
 	return err
 }
+
+// Tx returns the transaction that the call has joined. It checks no rights.
+func (c *Call) Tx() *fabric.Tx { return c.joined.state.Tx() }
+
+// WantedRegion names the region whose rows the joined transaction was refused, or is empty.
+func (c *Call) WantedRegion() string { return c.joined.wanted }
+
+// CheckWrites makes the checks of a commit on the joined transaction, and commits nothing.
+func (c *Call) CheckWrites() error {
+	if c.joined.doomed != "" {
+		return Fail(TransactionAborted, "%s", c.joined.doomed)
+	}
+	return c.RedactError(c.Tx().CheckWrites())
+}
+
+// Savepoint is a state of a joined transaction. Savepoints do not nest.
+type Savepoint struct {
+	writes *fabric.Savepoint
+	joined *joined
+	doomed string
+}
+
+// Savepoint saves the state of the joined transaction until Release.
+func (c *Call) Savepoint() Savepoint { return Savepoint{c.Tx().Savepoint(), c.joined, c.joined.doomed} }
+
+// Rollback undoes the writes since the savepoint, and a failure that would prevent the commit.
+func (s Savepoint) Rollback() {
+	s.writes.Rollback()
+	s.joined.doomed = s.doomed
+}
+
+// Release ends the savepoint.
+func (s Savepoint) Release() { s.writes.Release() }

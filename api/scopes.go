@@ -94,7 +94,7 @@ func (s *Scopes) Parent(c *Call) *Call {
 		return c
 	}
 	return &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: parentName(c.FabricName), Fabric: parentOf(c.Fabric),
-		inFunction: c.inFunction, forwarded: c.forwarded, via: c.via}
+		InFunction: c.InFunction, forwarded: c.forwarded, via: c.via}
 }
 
 // regionalCaller is what a call takes along into a region.
@@ -108,7 +108,7 @@ type regionalCaller struct {
 
 func (s *Scopes) callerOf(c *Call) regionalCaller {
 	return regionalCaller{Identity: c.Identity, Session: c.token, Consistency: c.consistency, Idempotency: c.Idempotency, Via: c.via,
-		Unrestricted: c.Rights == nil, InFunction: c.inFunction}
+		Unrestricted: c.Rights == nil, InFunction: c.InFunction}
 }
 
 // Enter returns the same caller in a region of this location, once that has what the session has seen. It does not apply the region's policy.
@@ -145,7 +145,7 @@ func (s *Scopes) Resume(ctx context.Context, in regional.Inbound, caller []byte)
 
 func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regionalCaller) (*Call, error) {
 	c := &Call{Identity: caller.Identity, Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric,
-		Idempotency: caller.Idempotency, inFunction: caller.InFunction, via: caller.Via, forwarded: caller.Via != "" || in.From != s.location}
+		Idempotency: caller.Idempotency, InFunction: caller.InFunction, via: caller.Via, forwarded: caller.Via != "" || in.From != s.location}
 	info, err := s.Find(c, in.Region)
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionexport"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/api/scatter"
 	"github.com/selvedge-db/selvedge/api/session"
@@ -169,7 +170,8 @@ type Config struct {
 // Service runs the verbs of one location. It is safe for concurrent use.
 type Service struct {
 	Declarations Declarations
-	Exports      Exports
+	Exports      *regionexport.Exporter
+	Compute      *ComputeRuntime
 
 	planet       Planet
 	access       *access.Access
@@ -202,10 +204,7 @@ type Service struct {
 	plans        *replication.Plans
 	live         livequery.Registry
 	maintained   func(tenant, fabric string) (*matview.Views, error)
-	// pipelineRunners has the *pipelinerunner.Runner of each *fabric.Fabric while Pipelines.Run lasts, so that verbs can ask for its status.
-	pipelineRunners sync.Map
-	functions       *functionRuntime
-	leases          *fabricLeases // nil in a location of one machine
+	leases       *fabricLeases // nil in a location of one machine
 
 	Scopes        Scopes
 	Sites         Sites
@@ -239,8 +238,8 @@ func New(cfg Config) *Service {
 	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here, s.clock)}
 	s.cursors.Location, s.transactions.Location = here, here
 	s.Declarations = openDeclarations(&cfg)
-	s.Exports.attach(s)
-	s.functions = newFunctionRuntime(&cfg)
+	s.Exports = regionexport.New(cfg.Regions, here, s.awaitSecondCopy)
+	s.Compute = newComputeRuntime(&cfg)
 	s.endUsers = newEndUserRegistry(&cfg, s)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes
 	if s.Routes != nil {
@@ -269,8 +268,8 @@ func (s *Service) Close() {
 	}
 	s.commits.Wait()
 	s.endUsers.Close()
-	s.functions.close()
-	s.functions.sender.Close()
+	s.Compute.close()
+	s.Compute.Sender.Close()
 	s.cursors.Close()
 	s.transactions.Close()
 	s.jobs.Close()
@@ -323,7 +322,7 @@ type Call struct {
 	Idempotency string
 	others      session.Others // what the session has seen of other fabrics, kept for the reply
 	joined      *joined        // the transaction that the call takes part in
-	inFunction  bool           // a function waits for what the call does
+	InFunction  bool           // a function waits for what the call does
 	seen        clock.Vector
 	lost        []string     // locations whose last writes the session had seen and nobody has any more
 	level       level        // of its reads
@@ -428,7 +427,7 @@ func (s *Service) Begin(ctx context.Context, c *Call, e *Envelope) error {
 // openFabric is the part of Begin after authentication.
 func (s *Service) openFabric(ctx context.Context, c *Call, e *Envelope) error {
 	if parentName(e.Fabric) != e.Fabric { // that would bypass the region's policy
-		return noFabric(e.Fabric)
+		return NoFabric(e.Fabric)
 	}
 	c.FabricName, c.mqtt, c.via = e.scopeName(), e.MQTT, e.Routing.From
 	if err := route(ctx, s, c, e); err != nil {
@@ -476,7 +475,7 @@ func (s *Service) entitle(c *Call) (err error) {
 		return err
 	}
 	if name := parentName(c.FabricName); name != SystemFabric && c.Rights.Nothing() && !(c.mqtt && c.Rights.HasTopics()) {
-		return noFabric(name)
+		return NoFabric(name)
 	}
 	c.Rights = effectiveRights(c, c.Rights)
 	return nil

@@ -12,7 +12,7 @@ import (
 type Sites struct{ store site.Store }
 
 func (s *Sites) current(ctx context.Context, c *Call) (*site.Site, error) {
-	if err := administers(c); err != nil {
+	if err := c.RequireAdmin(); err != nil {
 		return nil, err
 	}
 	current, err := s.store.Current(ctx, c.Fabric)
@@ -41,10 +41,10 @@ func (s *Sites) ReadAll(ctx context.Context, c *Call) (map[string][]byte, error)
 
 // Put replaces all files of the fabric's site at once. Without files it removes the site.
 func (s *Sites) Put(ctx context.Context, c *Call, files map[string][]byte) error {
-	if err := administers(c); err != nil {
+	if err := c.RequireAdmin(); err != nil {
 		return err
 	}
-	if err := limitError(c, c.work.CheckStorage()); err != nil && len(files) > 0 {
+	if err := c.CheckStorage(); err != nil && len(files) > 0 {
 		return err
 	}
 	err := s.store.Put(ctx, c.Fabric, files)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/region"
@@ -326,4 +328,30 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 		ids[i] = receipt.Stamp.String() + "-" + strconv.Itoa(i)
 	}
 	return ids, nil
+}
+
+// CheckMessage checks the caller's rights and the form of a message that is published later.
+func (s Streams) CheckMessage(c *Call, name string, m StreamMessage) error {
+	_, malformed := s.service.limits.Streams.encode([]StreamMessage{m})
+	return cmp.Or(s.MayPublish(c, name), checkTriggerForm(c, name, &m), malformed)
+}
+
+// PublishUnchecked adds a message to the transaction that the call has joined. It checks no rights.
+func (s Streams) PublishUnchecked(c *Call, name string, m StreamMessage) error {
+	batch, err := s.service.limits.Streams.encode([]StreamMessage{m})
+	if err != nil {
+		return err
+	}
+	return c.joined.publish(name, batch)
+}
+
+// Rooms checks a right on a stream, and returns the rooms of its fabric. local says that the stream is local.
+func (s Streams) Rooms(c *Call, name string, right policy.Right) (_ *presence.Rooms, local bool, _ error) {
+	v, coll, err := streamFor(c, name, right)
+	if err != nil {
+		return nil, false, err
+	}
+	shut(v)
+	all, err := s.service.rooms(c.Tenant, c.FabricName)
+	return all, coll.Local, orNil(err)
 }

@@ -214,7 +214,7 @@ func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name stri
 		return false, err
 	}
 	if ref.global != nil {
-		err = s.removeGlobal(ctx, c, ref.global)
+		err = s.RemoveGlobal(ctx, c, ref.global)
 		return err == nil, err
 	}
 	found, err = s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error { return m.Remove(ctx, c, streamName, name) })

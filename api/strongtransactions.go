@@ -110,7 +110,7 @@ func confirmJoined(ctx context.Context, c *Call, wrote bool) error {
 	if err == nil {
 		return nil
 	}
-	e := AsError(c.redactError(err))
+	e := AsError(c.RedactError(err))
 	if e.Code == WriteConflict {
 		e.Message += "; abort the transaction and begin it again"
 	} else if wrote { // the reply is an error, so the request's writes must not be committed, or a retry would apply them twice

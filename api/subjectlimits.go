@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
@@ -21,7 +22,7 @@ type SubjectLimits struct {
 
 // Get returns the limits of the fabric's subjects.
 func (l SubjectLimits) Get(ctx context.Context, c *Call) (ratelimit.Limits, error) {
-	if err := administers(c); err != nil {
+	if err := c.RequireAdmin(); err != nil {
 		return ratelimit.Limits{}, err
 	}
 	limits, err := ratelimit.Read(ctx, c.Fabric)
@@ -31,7 +32,7 @@ func (l SubjectLimits) Get(ctx context.Context, c *Call) (ratelimit.Limits, erro
 
 // Put replaces the limits of the fabric's subjects.
 func (l SubjectLimits) Put(ctx context.Context, c *Call, limits ratelimit.Limits) error {
-	if err := administers(c); err != nil {
+	if err := c.RequireAdmin(); err != nil {
 		return err
 	}
 	err := l.limiter.Put(ctx, c.Fabric, limits)
@@ -88,7 +89,7 @@ func (l SubjectLimits) admit(ctx context.Context, c *Call, use ratelimit.Use) (r
 
 // checkOverdrawn refuses a query that writes while the caller is beyond its streams, because its cursor could not be refused afterwards.
 func (l SubjectLimits) checkOverdrawn(c *Call) error {
-	if account, limited := c.work.Budget.(*ratelimit.Account); limited && !c.inFunction {
+	if account, limited := c.work.Budget.(*ratelimit.Account); limited && !c.InFunction {
 		return callerLimitError("subject", c.Identity.Name(), account.CheckStreams())
 	}
 	return nil
@@ -133,16 +134,8 @@ func (r *Request) checkReserve() error {
 	return nil
 }
 
-func (d *DeployRequest) checkLimits() error {
-	limits := ratelimit.Limits(d.Limits)
-	if limits != (ratelimit.Limits{}) && !d.Public {
-		return Fail(BadParameter, "limits apply to the public address of a function: set public, or limit its callers with PUT /subject-limits")
-	}
-	return limits.Check()
-}
-
 // admitPublic admits a request to a public function under the function's limits, and then under the tenant's.
-func (r *Request) admitPublic(ctx context.Context, fn *Deployment) (err error) {
+func (r *Request) admitPublic(ctx context.Context, fn *function.Function) (err error) {
 	key := ratelimit.Key{Tenant: r.Call.Tenant, Fabric: parentName(r.Call.FabricName), Name: fn.Name, Function: true}
 	if r.permit, err = r.service.SubjectLimits.limiter.Admit(key, ratelimit.Limits(fn.Limits), ratelimit.Request|ratelimit.Stream); err != nil {
 		return callerLimitError("function", fn.Name, err)

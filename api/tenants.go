@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/audit"
+	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/site"
 	"github.com/selvedge-db/selvedge/compute/livequery"
@@ -38,6 +39,14 @@ type TenantLimits = metering.Limits
 
 // CheckEgress fails if the tenant of a long-lived request has reached its egress limit.
 func CheckEgress(c *Call) error { return limitError(c, c.work.CheckEgress()) }
+
+// CheckStorage fails if the tenant of the call has reached its storage limit.
+func (c *Call) CheckStorage() error { return limitError(c, c.work.CheckStorage()) }
+
+// CheckGrowth fails if the background work of a tenant may store no more.
+func (s *Service) CheckGrowth(tenant string) error {
+	return limitError(&Call{Tenant: tenant}, s.tenants.CheckGrowth(tenant))
+}
 
 // maxMeasurementAge is the largest age of the estimate of stored bytes.
 const maxMeasurementAge = 10 * time.Second
@@ -200,4 +209,18 @@ func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 	u = Usage{Tenant: tenant, Plan: plan.Name, Limits: limitUse(s, tenant)}
 	u.History, err = s.planet.History(tenant, span)
 	return u, orNil(err)
+}
+
+func (s *Service) tenancy() access.Tenancy { return access.TenancyOf(s.access) }
+
+// ForgetTenant frees what the service keeps for a removed tenant and its fabrics.
+func (s *Service) ForgetTenant(name string, fabrics []FabricInfo) {
+	for _, f := range withRegions(fabrics) {
+		s.states.drop(name, f)
+		s.Compute.dropLog(name, f)
+	}
+	ofTenant := func(o lease.Owner) bool { return o.Tenant == name }
+	s.cursors.Evict(ofTenant)
+	s.transactions.Evict(ofTenant)
+	s.jobs.Evict(ofTenant)
 }

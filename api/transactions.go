@@ -228,7 +228,7 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 		return "", e.WithHelp(repeatCommitHelp)
 	}
 	if err != nil {
-		return "", failedCommit(c.redactError(err))
+		return "", failedCommit(c.RedactError(err))
 	}
 	c.saw(c.Fabric.Seen())
 	return TransactionDone, nil
@@ -395,7 +395,7 @@ func (j *joined) write(w *fabric.Write) (WriteReply, error) {
 		if errors.As(err, &fe) && fe.Code == fabric.TooLarge && fe.Collection == "" {
 			return WriteReply{}, Wrap(TransactionTooLarge, fe)
 		}
-		return WriteReply{}, j.redactError(err)
+		return WriteReply{}, j.RedactError(err)
 	}
 	reply := WriteReply{Collection: w.Collection, Key: done.Key, Created: done.Old == nil}
 	if done.Old != nil {

@@ -271,7 +271,7 @@ func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportR
 		c.Idempotency = key + "\n" + strconv.Itoa(r.Batch) // no header holds a line feed, so no client has this key
 		defer func() { c.Idempotency = key }()
 	}
-	if err := limitError(c, c.work.CheckStorage()); r.Batch > 0 && err != nil { // the first batch was admitted with the request
+	if err := c.CheckStorage(); r.Batch > 0 && err != nil { // the first batch was admitted with the request
 		return reply, err
 	}
 	rows, from := r.documents(&reply)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 )
 
 const (
@@ -44,25 +45,25 @@ func publishTo(s *api.Service, name string, batch []api.StreamMessage) error {
 }
 
 // backfill deploys a pipeline over streams that hold a number of events, and returns the processor seconds until it has committed them all.
-func backfill(s *api.Service, name, program string, events int) (seconds float64, info api.PipelineInfo, err error) {
+func backfill(s *api.Service, name, program string, events int) (seconds float64, info pipelines.Info, err error) {
 	c, err := begin(s)
 	if err != nil {
 		return 0, info, err
 	}
 	before := cpu()
-	if _, err = api.PipelinesOf(s).Deploy(context.Background(), c, api.PipelineRequest{Name: name, Text: program, Active: true}); err == nil {
+	if _, err = pipelines.Of(s).Deploy(context.Background(), c, pipelines.DeployRequest{Name: name, Text: program, Active: true}); err == nil {
 		info, err = awaitEvents(s, name, events, backfillPoll)
 	}
 	return cpu() - before, info, err
 }
 
 // awaitEvents waits until a pipeline has committed a number of events. Faults and late events are errors, since they cost less than the job.
-func awaitEvents(s *api.Service, name string, events int, poll time.Duration) (info api.PipelineInfo, err error) {
+func awaitEvents(s *api.Service, name string, events int, poll time.Duration) (info pipelines.Info, err error) {
 	for progressed := time.Now(); ; time.Sleep(poll) {
 		c, err := begin(s)
 		taken := info.Counts.Events
 		if err == nil {
-			info, err = api.PipelinesOf(s).Get(context.Background(), c, name)
+			info, err = pipelines.Of(s).Get(context.Background(), c, name)
 		}
 		switch {
 		case err != nil:

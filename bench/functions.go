@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -36,7 +35,7 @@ func startFunctions(o Options) (*location, error) {
 func (l *location) deploy(name, code string) error {
 	c, err := begin(l.service)
 	if err == nil {
-		_, err = api.FunctionsOf(l.service).Deploy(context.Background(), c, api.DeployRequest{Name: name, Source: code})
+		_, err = functions.Of(l.service).Deploy(context.Background(), c, functions.DeployRequest{Name: name, Source: code})
 	}
 	return err
 }
@@ -45,15 +44,15 @@ func (l *location) deploy(name, code string) error {
 func (l *location) callFunction(name string) error {
 	c, err := begin(l.service)
 	if err == nil {
-		_, err = api.FunctionsOf(l.service).Call(context.Background(), c, name, []byte(smallEvent))
+		_, err = functions.Of(l.service).Call(context.Background(), c, name, []byte(smallEvent))
 	}
 	return err
 }
 
 func smallFunctionName(i int64) string { return "small-" + strconv.FormatInt(i%warmFunctions, 10) }
 
-// functions measures calls of small functions, warm and cold, and the memory of 100 that are warm.
-func functions(o Options) (r Result, err error) {
+// measureFunctions measures calls of small functions, warm and cold, and the memory of 100 that are warm.
+func measureFunctions(o Options) (r Result, err error) {
 	r.Name = "functions"
 	l, err := startFunctions(o)
 	if err != nil {

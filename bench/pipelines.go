@@ -29,13 +29,13 @@ type pipelineFixture struct {
 	failed atomic.Pointer[error]
 }
 
-// pipelines measures the latency from an event until its result is committed
+// measurePipelines measures the latency from an event until its result is committed
 // and read, both for single events and at half of the highest rate.
-func pipelines(l *location, o Options) (r Result, err error) {
+func measurePipelines(l *location, o Options) (r Result, err error) {
 	r.Name = "pipelines"
 	c, err := begin(l.service)
 	if err == nil {
-		_, err = api.PipelinesOf(l.service).Deploy(context.Background(), c, api.PipelineRequest{Name: "passing", Text: passThrough, Active: true})
+		_, err = pipelines.Of(l.service).Deploy(context.Background(), c, pipelines.DeployRequest{Name: "passing", Text: passThrough, Active: true})
 	}
 	if err != nil {
 		return r, err

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -53,7 +55,7 @@ func sinks(l *location, o Options) (r Result, err error) {
 func sinkCost(s *api.Service, c *api.Call, name, options string, rows int) (float64, error) {
 	ctx, before := context.Background(), cpu()
 	text := fmt.Sprintf("CREATE STREAM %s (v LONG); CREATE SINK target WITH (%s) (v LONG); INSERT INTO target SELECT v FROM %[1]s;", name, options)
-	if _, err := api.PipelinesOf(s).Deploy(ctx, c, api.PipelineRequest{Name: name, Text: text, Active: true}); err != nil {
+	if _, err := pipelines.Of(s).Deploy(ctx, c, pipelines.DeployRequest{Name: name, Text: text, Active: true}); err != nil {
 		return 0, err
 	}
 	for batch := range slices.Chunk(slices.Repeat([]api.StreamMessage{{JSON: true, Payload: []byte(`{"v":1}`)}}, rows), sinkBatch) {
@@ -61,13 +63,13 @@ func sinkCost(s *api.Service, c *api.Call, name, options string, rows int) (floa
 			return 0, err
 		}
 	}
-	env := s.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil)
+	env := functions.CallEnv(s, c)
 	outbox, err := env.StoredSubscriptions("pipeline-" + name + ":")
 	if err != nil || len(outbox) != 1 {
 		return 0, errors.Join(err, errors.New("the pipeline has no outbox"))
 	}
 	for deadline := time.Now().Add(time.Hour); time.Now().Before(deadline); time.Sleep(250 * time.Millisecond) {
-		info, err := api.PipelinesOf(s).Get(ctx, c, name)
+		info, err := pipelines.Of(s).Get(ctx, c, name)
 		if err != nil || info.FaultMessages > 0 {
 			return 0, errors.Join(err, fmt.Errorf("%s has %d faults", name, info.FaultMessages))
 		}

@@ -21,6 +21,22 @@ func From(err error) *Error {
 	return translate(err)
 }
 
+// OrNil is From for an error that may be nil.
+func OrNil(err error) error {
+	if err == nil {
+		return nil
+	}
+	return From(err)
+}
+
+// Ignore returns an error unless it has the code.
+func Ignore(err error, code Code) error {
+	if err == nil || From(err).Code == code {
+		return nil
+	}
+	return err
+}
+
 // fromFabric maps an error code of package fabric to the catalogue.
 func fromFabric(c fabric.Code) Code {
 	switch c {

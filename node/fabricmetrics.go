@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
@@ -105,7 +106,7 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 func (c fabricCollector) collectContents(h *hosted, emit func(scrapedSeries)) {
 	s := fabricScrape{service: c.node.web.service, labels: c.labelsOf(h.reg.Tenant), emit: emit,
 		call: &api.Call{Identity: c.caller, Tenant: h.reg.Tenant, FabricName: h.reg.Name, Fabric: h.fabric}}
-	if !h.fabric.Here() || !c.allTenants && api.PipelinesOf(s.service).LoadRights(s.call) != nil {
+	if !h.fabric.Here() || !c.allTenants && s.service.LoadRights(s.call) != nil {
 		return
 	}
 	if err := errors.Join(s.collectPipelines(c.node.ctx), s.collectFunctions(c.node.ctx), s.collectSubscriptions()); err != nil {
@@ -141,7 +142,7 @@ func (s fabricScrape) collectFunctions(ctx context.Context) error {
 	if !s.call.Rights.Operation("listDeployments") || !s.call.Rights.Operation("getDeployment") {
 		return nil
 	}
-	functions := api.FunctionsOf(s.service)
+	functions := functions.Of(s.service)
 	all, err := functions.List(ctx, s.call)
 	if err != nil {
 		return err

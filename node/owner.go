@@ -7,7 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -102,7 +103,7 @@ func startViews(h *hosted) (stop func()) {
 }
 
 func startTriggers(h *hosted) (stop func()) {
-	return h.startRunner(api.FunctionsOf(h.node.web.service).Run)
+	return h.startRunner(functions.Of(h.node.web.service).Run)
 }
 
 // startPipelines also starts the outbox of a region, which functions use too.
@@ -114,7 +115,7 @@ func startPipelines(h *hosted) (stop func()) {
 		if e.Fabric.Scope.Region != "" {
 			outbox.Go(func() { service.Exports.Run(ctx, e, h.reg.ID) })
 		}
-		api.PipelinesOf(service).Run(ctx, e)
+		pipelines.Of(service).Run(ctx, e)
 	})
 }
 
@@ -147,7 +148,7 @@ func runWhenReady(ctx context.Context, h *hosted, run func(context.Context, comp
 	select {
 	case <-h.node.serving:
 		if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil && h.parent.await(ctx) == nil {
-			run(ctx, h.node.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
+			run(ctx, functions.RunnerEnv(h.node.web.service, h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
 		}
 	case <-ctx.Done():
 	}

@@ -7,20 +7,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 )
 
 func (s fabricScrape) collectPipelines(ctx context.Context) error {
 	if !s.call.Rights.Operation("listPipelines") {
 		return nil
 	}
-	all, err := api.PipelinesOf(s.service).List(ctx, s.call)
+	all, err := pipelines.Of(s.service).List(ctx, s.call)
 	for i := range all {
 		s.send(prometheus.Labels{"pipeline": all[i].Name}, pipelineSamples(&all[i])...)
 	}
 	return err
 }
 
-func pipelineSamples(p *api.PipelineInfo) []metricSample {
+func pipelineSamples(p *pipelines.Info) []metricSample {
 	const counter, gauge = prometheus.CounterValue, prometheus.GaugeValue
 	blocked := func(part api.PartitionInfo) bool { return part.Backlog > 0 && part.BlockedReason != "" }
 	stalled := 0.0

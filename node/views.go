@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -22,16 +21,15 @@ func upkeepEngine(n *Node) *query.Engine {
 func upkeepConfig(h *hosted) matview.Config {
 	n := h.node
 	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
-		CheckGrowth: n.web.growthCheck(h.reg.Tenant, h.reg.Name),
+		CheckGrowth: n.web.growthCheck(h.reg.Tenant),
 		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
 			return api.UpkeepTurn(ctx, n.web.service, h.reg.Tenant)
 		}}
 }
 
-// growthCheck returns compute.Env.CheckGrowth for a fabric. It asks the service at the first check, because the fabric may not be open yet.
-func (w *web) growthCheck(tenant, name string) func() error {
-	check := sync.OnceValue(func() func() error { return w.service.RunnerEnv(tenant, name, nil, nil).CheckGrowth })
-	return func() error { return check()() }
+// growthCheck returns the check of a tenant's storage limit. The service need not exist before the first check.
+func (w *web) growthCheck(tenant string) func() error {
+	return func() error { return w.service.CheckGrowth(tenant) }
 }
 
 // upkeepMemory limits the memory of one step that updates a materialized query, in bytes.

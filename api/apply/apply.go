@@ -164,7 +164,7 @@ type Progress struct {
 // Apply works towards a definition for about requestBudget. The caller repeats it with Result.Token until it is done.
 func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 	t := a.live
-	unpin, err := t.applications().Pin(ctx)
+	unpin, err := t.pin(ctx)
 	if err != nil {
 		return Result{}, err
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/roles"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -187,15 +189,15 @@ func TestDriftAndUnmanagedObjects(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	r := w.declare(`{"collections":{"a":{}},"streams":{"s":{}},"functions":{"f":{"code":"x","stream":"s"}}}`)
 	w.must(errorOf(w.apply(r)))
-	c, functions := w.rootCall(), api.FunctionsOf(w.service)
-	w.must(errorOf(functions.Deploy(ctx, c, api.DeployRequest{Name: "f", Source: "y", Stream: "s"})))
+	c, verbs := w.rootCall(), functions.Of(w.service)
+	w.must(errorOf(verbs.Deploy(ctx, c, functions.DeployRequest{Name: "f", Source: "y", Stream: "s"})))
 	w.must(errorOf(w.service.CreateIndex(ctx, c, "a", api.IndexRequest{Type: "hash", Fields: []string{"größe"}, Deduplicate: true})))
 	// A definition could declare none of these three.
-	w.must(errorOf(w.service.SetRole(ctx, c, "implied", w.json(`{"rows":{"a":"d.n == 1"}}`))))
+	w.must(errorOf(roles.Of(w.service).SetRole(ctx, c, "implied", w.json(`{"rows":{"a":"d.n == 1"}}`))))
 	w.must(errorOf(w.service.SaveQuery(ctx, c, &api.SaveRequest{Name: "broken", Text: "FOR d IN gone RETURN d"})))
-	w.must(functions.SetSecret(ctx, c, "gone", "a value of some length"))
-	w.must(errorOf(functions.Deploy(ctx, c, api.DeployRequest{Name: "g", Source: "y", Secrets: []string{"gone"}})))
-	w.must(functions.DropSecret(ctx, c, "gone"))
+	w.must(verbs.SetSecret(ctx, c, "gone", "a value of some length"))
+	w.must(errorOf(verbs.Deploy(ctx, c, functions.DeployRequest{Name: "g", Source: "y", Secrets: []string{"gone"}})))
+	w.must(verbs.DropSecret(ctx, c, "gone"))
 
 	const unmanaged = "[{function g} {index a/hash(größe)} {query broken} {role implied}]"
 	if s := w.status(); fmt.Sprint(s.Drift) != "[update function f]" || fmt.Sprint(s.Unmanaged) != unmanaged {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/trigger"
@@ -16,7 +18,7 @@ import (
 const runAsCaller = "caller"
 
 // functionOf returns the normal form of a version of a function.
-func functionOf(fn *api.Deployment, code, sourceMap string) definition.Function {
+func functionOf(fn *functions.Deployment, code, sourceMap string) definition.Function {
 	const defaultAttempts = 5
 	out := definition.Function{Code: code, SourceMap: sourceMap, Language: fn.Language, Stream: fn.Stream, Schedule: fn.Schedule, Attempts: omit(fn.Attempts, defaultAttempts),
 		Roles: fn.Roles, Tickets: fn.Tickets, Hosts: fn.Hosts, Secrets: fn.Secrets, Public: fn.Public, Limits: definition.Limits(fn.Limits), Action: fn.Action, Strict: fn.Strict}
@@ -29,8 +31,8 @@ func functionOf(fn *api.Deployment, code, sourceMap string) definition.Function 
 	return out
 }
 
-func deployRequest(name string, f definition.Function) api.DeployRequest {
-	return api.DeployRequest{Name: name, Source: f.Code, SourceMap: f.SourceMap, Language: f.Language, Stream: f.Stream, Schedule: f.Schedule, Attempts: f.Attempts,
+func deployRequest(name string, f definition.Function) functions.DeployRequest {
+	return functions.DeployRequest{Name: name, Source: f.Code, SourceMap: f.SourceMap, Language: f.Language, Stream: f.Stream, Schedule: f.Schedule, Attempts: f.Attempts,
 		Roles: f.Roles, RunAsCaller: f.RunAs == runAsCaller, Tickets: f.Tickets, Hosts: f.Hosts, Secrets: f.Secrets, Public: f.Public,
 		Limits: function.Limits(f.Limits), Action: f.Action, Strict: f.Strict}
 }
@@ -151,24 +153,24 @@ func (p *plan) planPipelines() {
 			s.Destructive = lostState(p.target.call.Fabric, s.Name, want.Program)
 		}
 		s.check = func(context.Context) error {
-			err := p.target.applications().CheckLocations(want.Program, want.Locations)
+			err := pipelines.Of(p.target.service).CheckLocations(p.target.call, want.Program, want.Locations)
 			if err == nil && s.Destructive == allStateLost {
 				return checkDrop(s.Name)
 			}
 			return err
 		}
 		s.does(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
-			r := api.PipelineRequest{Name: s.Name, Text: want.Program, Active: enabled(want.Active), Restart: new(s.Destructive != "")}
+			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: enabled(want.Active), Restart: new(s.Destructive != "")}
 			if !t.rehearsal { // the copy has only one location
 				r.Locations = orEmpty(want.Locations)
 			}
-			return errorOf(api.PipelinesOf(t.service).Deploy(ctx, t.call, r))
+			return errorOf(pipelines.Of(t.service).Deploy(ctx, t.call, r))
 		})
 	}
 	for _, s := range removals(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
 		s.Destructive, s.check = allStateLost, func(context.Context) error { return checkDrop(s.Name) }
 		s.does(phaseRemoveCode, "dropPipeline", func(ctx context.Context, t *target) error {
-			return api.PipelinesOf(t.service).Drop(ctx, t.call, s.Name)
+			return pipelines.Of(t.service).Drop(ctx, t.call, s.Name)
 		})
 	}
 }

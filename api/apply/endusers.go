@@ -10,13 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/api/roles"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 func (p *plan) planRoles() {
 	set := func(in phase, action, name string, role definition.Role, details []string) {
 		p.add(action, object(kindRole, name), []string{"roles", name}, details).does(in, "setRole", func(ctx context.Context, t *target) error {
-			return errorOf(t.service.SetRole(ctx, t.call, name, valueOf(role)))
+			return errorOf(roles.Of(t.service).SetRole(ctx, t.call, name, valueOf(role)))
 		})
 	}
 	isNew := func(name string) bool {
@@ -46,8 +48,11 @@ func (p *plan) planRoles() {
 		}
 	}
 	for _, s := range removals(p, kindRole, "roles", p.have.Roles, p.want.Roles) {
-		s.check = func(context.Context) error { return p.target.applications().CheckDropRole(s.Name) }
-		s.does(phaseRemoveDerived, "removeRole", func(ctx context.Context, t *target) error { return t.service.DropRole(ctx, t.call, s.Name) })
+		s.check = func(context.Context) error {
+			c := p.target.call
+			return errcode.OrNil(p.target.service.Access().CheckUnheld(c.Tenant, c.FabricName, s.Name))
+		}
+		s.does(phaseRemoveDerived, "removeRole", func(ctx context.Context, t *target) error { return roles.Of(t.service).DropRole(ctx, t.call, s.Name) })
 	}
 }
 

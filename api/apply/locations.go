@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -94,7 +95,7 @@ func (p *plan) mayLoseData(kind, name string) bool {
 const rolesPositionName = "roles"
 
 func (t *target) storeRolesPosition(ctx context.Context, lock *applylock.Lock) error {
-	system, err := t.applications().RolesFabric()
+	system, err := t.rolesFabric()
 	if err != nil {
 		return err
 	}
@@ -110,7 +111,7 @@ func (t *target) awaitRoles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	system, err := t.applications().RolesFabric()
+	system, err := t.rolesFabric()
 	if err != nil {
 		return err
 	}
@@ -141,4 +142,25 @@ func (t *target) hasApplied(p *plan) bool {
 	}
 	last, err := applylock.Read(t.call.Fabric, t.service.Now())
 	return err == nil && last.State == "applied" && last.Version == p.version
+}
+
+// pin makes this machine, the owner of the location, run the fabric until unpin. Only the owner can write roles.
+func (t *target) pin(ctx context.Context) (unpin func(), err error) {
+	if t.service.PinFabric == nil {
+		return func() {}, nil
+	}
+	c := t.call
+	c.Work().Wait(ctx, func() { unpin = t.service.PinFabric(c.Tenant, c.FabricName) })
+	f, err := t.service.Planet().Fabric(c.Tenant, c.FabricName) // a recall opens it again
+	if err != nil {
+		unpin()
+		return nil, api.AsError(err)
+	}
+	c.Fabric = f
+	return unpin, nil
+}
+
+// rolesFabric returns the fabric that stores the roles of all others.
+func (t *target) rolesFabric() (*fabric.Fabric, error) {
+	return t.service.Planet().Fabric(t.service.Access().Home(), api.SystemFabric)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -187,9 +188,9 @@ func (o *oracle) functions() {
 		o.declares("function", name, f.Code, cmp.Or(f.Language, "js"), cmp.Or(f.Schedule, f.Stream), cmp.Or(f.Attempts, 5),
 			f.Roles == nil, f.Roles, sortedSet(f.Secrets), f.Public, f.Limits, f.Strict, f.Action)
 	}
-	functions, err := api.FunctionsOf(o.service).List(o.t.Context(), o.rootCall())
+	deployed, err := functions.Of(o.service).List(o.t.Context(), o.rootCall())
 	o.must(err)
-	for _, f := range functions {
+	for _, f := range deployed {
 		code, err := f.Code(o.t.Context(), o.fabric)
 		o.must(err)
 		o.holds("function", f.Name, code.Text(), cmp.Or(f.Language, "js"), cmp.Or(f.Schedule, f.Stream), cmp.Or(f.Attempts, 5),
@@ -198,7 +199,7 @@ func (o *oracle) functions() {
 	for _, name := range o.d.Secrets {
 		o.declares("secret", name)
 	}
-	secrets, err := api.FunctionsOf(o.service).Secrets(o.rootCall())
+	secrets, err := functions.Of(o.service).Secrets(o.rootCall())
 	o.must(err)
 	for _, s := range secrets {
 		o.holds("secret", s.Name)

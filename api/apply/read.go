@@ -7,7 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/roles"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -29,16 +31,15 @@ type target struct {
 	do func(id, resource string, verb func() error) error
 }
 
-func (t *target) applications() api.Applications {
-	return api.Applications{Service: t.service, Call: t.call}
+func (t *target) migrations() functions.Migrations {
+	return functions.Migrations{Service: t.service, Call: t.call}
 }
-func (t *target) migrations() api.Migrations { return api.Migrations{Service: t.service, Call: t.call} }
 func (t *target) endUsers() api.EndUsers     { return api.EndUsers{Service: t.service, Call: t.call} }
 func (t *target) streams() api.Streams       { return api.StreamsOf(t.service) }
-func (t *target) functions() api.Functions   { return api.FunctionsOf(t.service) }
+func (t *target) functions() functions.Verbs { return functions.Of(t.service) }
 
 func (t *target) runnerEnv() compute.Env {
-	return t.service.RunnerEnv(t.call.Tenant, t.call.FabricName, t.call.Fabric, nil)
+	return functions.CallEnv(t.service, t.call)
 }
 
 // admit refuses an operation that a role of the caller denies, or for which the tenant has no storage left.
@@ -195,7 +196,7 @@ func (t *target) readPipelines(_ context.Context, c *contents) error {
 }
 
 func (t *target) readRoles(ctx context.Context, c *contents) error {
-	list, err := t.service.Roles(ctx, t.call)
+	list, err := roles.Of(t.service).Roles(ctx, t.call)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -166,12 +167,12 @@ func (c *contents) omitImpliedShards(locations []string, managed map[definition.
 }
 
 // checkPipelines deploys the pipelines of the copy again if regions change, because a policy may forbid what an unchanged one exports.
-func (r *rehearsal) checkPipelines(ctx context.Context, pipelines map[string]definition.Pipeline) {
+func (r *rehearsal) checkPipelines(ctx context.Context, declared map[string]definition.Pipeline) {
 	if !slices.ContainsFunc(r.plan.steps, func(s *step) bool { return s.phase == phaseRegions }) {
 		return
 	}
-	for _, name := range names(pipelines) {
-		request := api.PipelineRequest{Name: name, Text: pipelines[name].Program, Active: enabled(pipelines[name].Active)}
-		r.plan.problems.add(errorOf(api.PipelinesOf(r.copy.service).Deploy(ctx, r.copy.call, request)), "pipelines", name)
+	for _, name := range names(declared) {
+		request := pipelines.DeployRequest{Name: name, Text: declared[name].Program, Active: enabled(declared[name].Active)}
+		r.plan.problems.add(errorOf(pipelines.Of(r.copy.service).Deploy(ctx, r.copy.call, request)), "pipelines", name)
 	}
 }

@@ -34,7 +34,7 @@ func (p *plan) rehearse(ctx context.Context) error {
 	live := p.target
 	runnerEnv := live.runnerEnv()
 	runner := &rehearsalRunner{}
-	tenantLimits, queryLimits := live.applications().Limits()
+	tenantLimits, queryLimits := live.service.LimitsOf(live.call.Tenant)
 	machine := env.Env{Clock: runnerEnv.Clock, Rand: runnerEnv.Rand}
 	copied, err := openScratch(ctx, live.call.Tenant, live.call.FabricName, live.service.Local(), api.Config{Env: machine, Functions: runner, Limits: live.service.Limits(),
 		Queries:      query.New(query.Config{Clock: machine.Clock, Random: machine.Rand, Limits: queryLimits}),
@@ -46,7 +46,7 @@ func (p *plan) rehearse(ctx context.Context) error {
 	t := &target{service: copied.service, call: copied.rootCall(), rehearsal: true, do: func(_, _ string, verb func() error) error { return verb() }}
 	r := &rehearsal{plan: p, copy: t, inexact: map[definition.Object]bool{}}
 	if p.have.usesRegions() || p.want.usesRegions() {
-		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.place.Name}), live.applications().Fabrics()
+		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.place.Name}), live.service.Planet().ListFabrics(live.call.Tenant)
 	}
 	copied.regions.admitAll(p.have)
 	r.copyObjects(ctx)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -100,7 +101,7 @@ func TestRecordsConvertAtTheFeatureLevel(t *testing.T) {
 	level.Store(feature.Cells - 1)
 	atLocationWith(t, func(cfg *fabric.Config) { cfg.Feature = level.Load }, func(l *location) {
 		for _, annotation := range []string{"@App:language('2')", "@App:state('local')"} {
-			_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: sums(annotation), Active: true})
+			_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: sums(annotation), Active: true})
 			if err == nil || api.AsError(err).Code != errcode.UpgradeNeeded {
 				l.t.Fatalf("deploying %s below the level: %v", annotation, err)
 			}
@@ -136,7 +137,7 @@ func TestDeploymentsKeepOrFreeCells(t *testing.T) {
 			}
 			restart := func(change, program string) {
 				l.t.Helper()
-				_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: program, Restart: new(false)})
+				_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Restart: new(false)})
 				if err == nil || api.AsError(err).Code != errcode.PipelineRestarts {
 					l.t.Fatalf("%s without a restart: %v", change, err)
 				}
@@ -210,11 +211,11 @@ func TestAFullStateRefusesNewGroups(t *testing.T) {
 func TestLocalStateStaysWhereItIs(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		local, pipelines := sums("@App:state('local')"), api.PipelinesOf(l.service)
+		local, verbs := sums("@App:state('local')"), pipelines.Of(l.service)
 		l.deploy(local)
-		_, moved := pipelines.Move(l.t.Context(), l.call(), "p", []string{"fra"})
-		_, listed := pipelines.Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: local, Locations: []string{"fra"}})
-		_, replicated := pipelines.Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: sums("")})
+		_, moved := verbs.Move(l.t.Context(), l.call(), "p", []string{"fra"})
+		_, listed := verbs.Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: local, Locations: []string{"fra"}})
+		_, replicated := verbs.Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: sums("")})
 		for i, err := range []error{moved, listed, replicated} {
 			if err == nil || !strings.Contains(err.Error(), "@App:state") {
 				l.t.Errorf("change %d: %v", i, err)

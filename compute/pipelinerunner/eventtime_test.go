@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
@@ -89,7 +90,7 @@ func TestProvisionalRowsDuringACut(t *testing.T) {
 	atLocation(t, func(l *location) {
 		l.deploy(`@App:language('2') @App:placement('one') @App:provisional('10 sec') CREATE STREAM s (k LONG, at LONG) WITH (event.time = 'at');
 			INSERT INTO out SELECT k, count() AS n FROM s WINDOW TUMBLING_TIME(5 sec) GROUP BY k HAVING n < 3;`)
-		_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "next", Active: true,
+		_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "next", Active: true,
 			Text: `CREATE STREAM out (n LONG); INSERT INTO copies SELECT n FROM out;`})
 		l.check(err)
 		l.pass(time.Second)

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/clock"
 )
 
@@ -71,7 +71,7 @@ func runReadings(t *testing.T, program string) {
 	}
 	l, ca := onNetwork(t, loopback), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	for name, text := range map[string]string{"kafka": login.Pass, "ca": string(ca)} {
-		l.check(api.FunctionsOf(l.service).SetSecret(t.Context(), l.call(), name, text))
+		l.check(functions.Of(l.service).SetSecret(t.Context(), l.call(), name, text))
 	}
 	l.deploy(strings.Replace(exampleHost.ReplaceAllString(program, b.ListenAddrs()[0]), "sasl.username", "ssl.ca.secret = 'ca', sasl.username", 1))
 	l.await(func() (any, bool) {

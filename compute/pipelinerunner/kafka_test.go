@@ -16,7 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -297,10 +298,10 @@ func TestKafkaWithTLSAndSASL(t *testing.T) {
 		b := newBroker(t, kfake.TLS(&tls.Config{Certificates: server.TLS.Certificates}), kfake.EnableSASL(), kfake.Superuser(mechanism, "ann", password))
 		l := onNetwork(t, loopback)
 		setSecret := func(name, text string) {
-			l.check(api.FunctionsOf(l.service).SetSecret(t.Context(), l.call(), name, text))
+			l.check(functions.Of(l.service).SetSecret(t.Context(), l.call(), name, text))
 		}
 		options := ", security.protocol = 'SASL_SSL', sasl.username = 'ann', sasl.password.secret = 'password', sasl.mechanism = '" + mechanism + "'"
-		if _, err := api.PipelinesOf(l.service).Deploy(t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: b.source(options), Active: true}); err == nil {
+		if _, err := pipelines.Of(l.service).Deploy(t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: b.source(options), Active: true}); err == nil {
 			t.Fatal("a program is deployed without its secret")
 		}
 		setSecret("password", password)

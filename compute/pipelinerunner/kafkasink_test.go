@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
@@ -28,10 +30,10 @@ func (l *location) Await(context.Context, string, string, replication.Want) erro
 func (l *location) restartWith(wrap func(compute.Database) compute.Database) {
 	l.stop()
 	ctx, cancel := context.WithCancel(context.Background())
-	environment := l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams)
+	environment := functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams)
 	environment.DB = wrap(environment.DB)
 	var runner sync.WaitGroup
-	runner.Go(func() { api.PipelinesOf(l.service).Run(ctx, environment) })
+	runner.Go(func() { pipelines.Of(l.service).Run(ctx, environment) })
 	l.stop = func() { cancel(); runner.Wait() }
 }
 
@@ -39,7 +41,7 @@ const withoutSink = `CREATE STREAM s (v LONG); INSERT INTO out SELECT v FROM s;`
 
 // stalledSink returns a program whose sink never dials, because its secret is no certificate. It can run in virtual time.
 func (l *location) stalledSink() string {
-	l.check(api.FunctionsOf(l.service).SetSecret(l.t.Context(), l.call(), "ca", "not a certificate"))
+	l.check(functions.Of(l.service).SetSecret(l.t.Context(), l.call(), "ca", "not a certificate"))
 	return `@App:name('p') CREATE STREAM s (v LONG);
 CREATE SINK k WITH (type = 'kafka', bootstrap.servers = 'kafka.invalid:1', topic = 'out', security.protocol = 'SSL', ssl.ca.secret = 'ca') (v LONG);
 INSERT INTO k SELECT v FROM s;`
@@ -47,7 +49,7 @@ INSERT INTO k SELECT v FROM s;`
 
 func (l *location) wantRefusal(program, want string) {
 	l.t.Helper()
-	_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: program, Active: true})
+	_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
 	if err == nil || !strings.Contains(err.Error(), want) {
 		l.t.Fatalf("the deployment gives %v, want %s", err, want)
 	}
@@ -74,7 +76,7 @@ func TestKafkaLateSubscriptionSkipsNoRow(t *testing.T) {
 	b, l := newBroker(t), onNetwork(t, loopback)
 	l.stop()
 	l.deploy(b.sink(""))
-	l.check(l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams).DB.Unsubscribe(t.Context(), "p-k-outbox", l.link("p-k-outbox").Name))
+	l.check(functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams).DB.Unsubscribe(t.Context(), "p-k-outbox", l.link("p-k-outbox").Name))
 	l.start()
 	l.publish("s", `{"v":1}`)
 	l.awaitMessages("p-k-outbox", "1")

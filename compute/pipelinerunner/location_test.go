@@ -11,6 +11,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -109,7 +111,7 @@ func (l *location) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var runner sync.WaitGroup
 	runner.Go(func() {
-		api.PipelinesOf(l.service).Run(ctx, l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams))
+		pipelines.Of(l.service).Run(ctx, functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams))
 	})
 	l.stop = func() { cancel(); runner.Wait() }
 }
@@ -137,18 +139,18 @@ func (l *location) call() *api.Call {
 // deploy deploys a program as the pipeline p.
 func (l *location) deploy(program string) {
 	l.t.Helper()
-	_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: program, Active: true})
+	_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
 	l.check(err)
 }
 
 func (l *location) drop() {
 	l.t.Helper()
-	l.check(api.PipelinesOf(l.service).Drop(l.t.Context(), l.call(), "p"))
+	l.check(pipelines.Of(l.service).Drop(l.t.Context(), l.call(), "p"))
 }
 
-func (l *location) info() api.PipelineInfo {
+func (l *location) info() pipelines.Info {
 	l.t.Helper()
-	info, err := api.PipelinesOf(l.service).Get(l.t.Context(), l.call(), "p")
+	info, err := pipelines.Of(l.service).Get(l.t.Context(), l.call(), "p")
 	l.check(err)
 	return info
 }

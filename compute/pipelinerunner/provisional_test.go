@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
@@ -48,7 +48,7 @@ func (l *location) wantRetracted(n int) {
 
 func (l *location) wantDropRefused(want string) {
 	l.t.Helper()
-	if err := api.PipelinesOf(l.service).Drop(l.t.Context(), l.call(), "p"); err == nil || !strings.Contains(err.Error(), want) {
+	if err := pipelines.Of(l.service).Drop(l.t.Context(), l.call(), "p"); err == nil || !strings.Contains(err.Error(), want) {
 		l.t.Fatalf("the drop gives %v, want %s", err, want)
 	}
 	l.wantRefusal(otherInput, want)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 )
 
@@ -77,7 +78,7 @@ func TestLateOutboxSubscriptionSkipsNoRow(t *testing.T) {
 		l.saveQuery("add", `INSERT {v: @v} INTO done`)
 		l.stop()
 		l.deploy(querySink)
-		env := l.service.RunnerEnv("demo", "_system", l.fabric, l.streams)
+		env := functions.RunnerEnv(l.service, "demo", "_system", l.fabric, l.streams)
 		stored, err := env.StoredSubscriptions(pipelinerunner.SubscriptionPrefix + "p:")
 		l.check(err)
 		l.check(env.DB.Unsubscribe(l.t.Context(), "p-http", stored[0].Name))
@@ -103,7 +104,7 @@ func TestRetiredOutboxRepeatsNoRow(t *testing.T) {
 		l.stop()
 		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
 		l.deploy(querySink)
-		env := l.service.RunnerEnv("demo", "_system", l.fabric, l.streams)
+		env := functions.RunnerEnv(l.service, "demo", "_system", l.fabric, l.streams)
 		stored, err := env.StoredSubscriptions(pipelinerunner.SubscriptionPrefix + "p:")
 		l.check(err)
 		l.check(env.DB.Unsubscribe(l.t.Context(), "p-http", stored[0].Name))

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
@@ -108,7 +110,7 @@ func TestStoppedPipelinesLeaveNoOutboxSubscription(t *testing.T) {
 	atLocation(t, func(l *location) {
 		l.deploy(querySink)
 		l.pass(10 * time.Second)
-		_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: querySink})
+		_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: querySink})
 		l.check(err)
 		l.pass(time.Second)
 		if l.outboxSubscriptions() != 1 {
@@ -128,7 +130,7 @@ func TestCleanupEndsWithoutAnOutbox(t *testing.T) {
 	atLocation(t, func(l *location) {
 		const name = "p" + pipelinerunner.OutboxSuffix
 		l.createCollection(api.CollectionRequest{Name: name})
-		l.check(l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams).DB.Unsubscribe(l.t.Context(), name, "pipeline-p:id"))
+		l.check(functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams).DB.Unsubscribe(l.t.Context(), name, "pipeline-p:id"))
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
@@ -35,16 +37,16 @@ func TestLostSandboxIsNoFault(t *testing.T) {
 	atLocation(t, func(l *location) {
 		l.stop()
 		// An active deployment would compile the real engine to check the function, which takes seconds.
-		_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p",
+		_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p",
 			Text: `define function same[javascript] return string { return data[0] }; CREATE STREAM s (v STRING); INSERT INTO out SELECT same(v) AS v FROM s;`})
 		l.check(err)
 		_, err = l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, pipelinerunner.Collection, "p", parse(`{"stopped":false}`))}})
 		l.check(err)
 		ctx, cancel := context.WithCancel(l.t.Context())
-		environment, slow := l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams), &slowSandbox{}
+		environment, slow := functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams), &slowSandbox{}
 		environment.Sandbox = slow
 		var runner sync.WaitGroup
-		runner.Go(func() { api.PipelinesOf(l.service).Run(ctx, environment) })
+		runner.Go(func() { pipelines.Of(l.service).Run(ctx, environment) })
 		l.stop = func() { cancel(); runner.Wait() }
 		l.publish("s", `{"v":"a"}`, `{"v":"b"}`, `{"v":"c"}`)
 		l.pass(time.Minute)

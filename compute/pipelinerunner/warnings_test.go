@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 )
 
 // wantWarning deploys a program, and checks that its warnings contain a text. An empty text stands for no warning.
 func (l *location) wantWarning(program, want string) {
 	l.t.Helper()
-	info, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: program, Active: true})
+	info, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
 	l.check(err)
 	if got := strings.Join(info.Warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
 		l.t.Errorf("the warnings are %q, want %q", got, want)

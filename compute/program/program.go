@@ -103,3 +103,6 @@ func Compile(ctx context.Context, runner Runner, tenant string, fn *function.Fun
 	}
 	return function.Code{Source: compiled.Code, Written: source, Map: string(compiled.Map)}, nil
 }
+
+// MaxEventBytes limits the event of a call.
+const MaxEventBytes = 4 << 20

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
@@ -16,7 +17,7 @@ func TestExpiredRequestsAreAFault(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		l.createStream(api.StreamInfo{Name: "f-requests", Retention: time.Minute})
-		l.deploy(api.DeployRequest{Name: "f", Hosts: []string{"127.0.0.1"}}, copyToOut)
+		l.deploy(functions.DeployRequest{Name: "f", Hosts: []string{"127.0.0.1"}}, copyToOut)
 		for _, requests := range [][]string{{`{}`, `{}`}, {`{}`}} {
 			time.Sleep(time.Second)
 			l.stop()
@@ -43,7 +44,7 @@ func TestExpiredRequestsAreAFault(t *testing.T) {
 		if !regexp.MustCompile(`^1 function:f:\w+ \S+ 3$`).Match(record()) {
 			l.Errorf("the record is %q", record())
 		}
-		l.check(api.FunctionsOf(l.service).Drop(l.Context(), l.root(), "f"))
+		l.check(functions.Of(l.service).Drop(l.Context(), l.root(), "f"))
 		if time.Sleep(time.Second); record() != nil {
 			l.Error("the record is left")
 		}

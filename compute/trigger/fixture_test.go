@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -109,7 +110,7 @@ func (l *location) start() {
 	ctx, cancel := context.WithCancel(l.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		api.FunctionsOf(l.service).Run(ctx, l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams))
+		functions.Of(l.service).Run(ctx, functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams))
 	})
 	l.stop = func() { cancel(); running.Wait() }
 }
@@ -125,18 +126,18 @@ func (l *location) createStream(info api.StreamInfo) {
 }
 
 // deploy deploys a function. The source only identifies it, and is the name by default.
-func (l *location) deploy(d api.DeployRequest, run code) {
+func (l *location) deploy(d functions.DeployRequest, run code) {
 	l.Helper()
 	if d.Source == "" {
 		d.Source = d.Name
 	}
 	l.code.Store(d.Source, run)
-	_, err := api.FunctionsOf(l.service).Deploy(l.Context(), l.root(), d)
+	_, err := functions.Of(l.service).Deploy(l.Context(), l.root(), d)
 	l.check(err)
 }
 
 func (l *location) call(name, event string) error {
-	_, err := api.FunctionsOf(l.service).Call(l.Context(), l.root(), name, []byte(event))
+	_, err := functions.Of(l.service).Call(l.Context(), l.root(), name, []byte(event))
 	return err
 }
 

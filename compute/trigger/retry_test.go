@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/faults"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -60,8 +62,8 @@ func (r *receiver) got(path, header string) (out []string) {
 
 // deploy deploys the function notify, whose event has a path and the options of a request.
 func (r *receiver) deploy(l *location) {
-	l.check(api.FunctionsOf(l.service).SetSecret(l.Context(), l.root(), "key", "hunter2"))
-	d := api.DeployRequest{Name: "notify", Hosts: []string{strings.TrimPrefix(r.URL, "http://")}, Secrets: []string{"key"}}
+	l.check(functions.Of(l.service).SetSecret(l.Context(), l.root(), "key", "hunter2"))
+	d := functions.DeployRequest{Name: "notify", Hosts: []string{strings.TrimPrefix(r.URL, "http://")}, Secrets: []string{"key"}}
 	l.deploy(d, func(event value.Value, ask func(string, ...string)) error {
 		ask("request", strconv.Quote(r.URL+field(event, "path").Str()), event.Without("path").String())
 		return nil
@@ -118,7 +120,7 @@ func TestRequestsBesideAnOlderLocation(t *testing.T) {
 		l.check(errors.Join(l.call("notify", `{"path":"/seconds"}`), l.call("notify", `{"path":"/free","sign":"key"}`),
 			l.call("notify", `{"path":"/free","headers":{"idempotency-key":"order 17"}}`)))
 		for _, option := range []string{"idempotency.key = 'k'", "sign.secret = 'key'"} {
-			_, err := api.PipelinesOf(l.service).Deploy(l.Context(), l.root(), api.PipelineRequest{Name: "p", Text: "CREATE STREAM s (k STRING); " +
+			_, err := pipelines.Of(l.service).Deploy(l.Context(), l.root(), pipelines.DeployRequest{Name: "p", Text: "CREATE STREAM s (k STRING); " +
 				"CREATE SINK web WITH (type = 'http', publisher.url = '" + r.URL + "', " + option + ") (k STRING); INSERT INTO web SELECT k FROM s;"})
 			if err == nil || !strings.Contains(err.Error(), feature.Name(feature.Webhooks)) {
 				l.Errorf("%s: got %v, want a refusal that names the feature", option, err)
@@ -135,7 +137,7 @@ func TestRequestsBesideAnOlderLocation(t *testing.T) {
 }
 
 func (l *location) worker(name string) api.Worker {
-	return api.Worker{Service: l.service, Call: l.root(), Kind: api.FunctionWorker, Name: name}
+	return functions.Worker(l.service, l.root(), name)
 }
 
 func (l *location) expectRetry(name, until string, want faults.Result) {
@@ -149,7 +151,7 @@ func TestFaultsAreRetriedOnce(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		var limit atomic.Int64
-		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
 			n := int64(len(field(event, "value").Str()))
 			ask("publish", `"out"`, fmt.Sprint(n), "{}")
 			if n > limit.Load() {
@@ -179,7 +181,7 @@ func TestFaultsAreRetriedOnce(t *testing.T) {
 func TestRetryOfManyFaultsEnds(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
-		l.deploy(api.DeployRequest{Name: "copy", Stream: "in"}, copyToOut)
+		l.deploy(functions.DeployRequest{Name: "copy", Stream: "in"}, copyToOut)
 		const unusable = `{"function":"copy"}`
 		l.publish("copy-faults", slices.Repeat([]string{unusable}, 1500)...)
 		first, err := l.worker("copy").RetryFaults(l.Context(), faults.Range{})
@@ -197,7 +199,7 @@ func TestRetrySkipsCopiedAndEarlyFaults(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		var fixed atomic.Bool
-		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
 			if !fixed.Load() {
 				return errors.New("not yet")
 			}

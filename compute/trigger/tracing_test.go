@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/tracing"
@@ -67,7 +68,7 @@ func (l *tracedLocation) expectTraces(name string, want ...string) (batches int)
 func TestMessagesOfOneTransactionKeepTheirOwnTraces(t *testing.T) {
 	t.Parallel()
 	inTracedLocation(t, func(l *tracedLocation) {
-		l.deploy(api.DeployRequest{Name: "copy", Stream: "in"}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "copy", Stream: "in"}, func(event value.Value, ask func(string, ...string)) error {
 			if _, shown := event.Get("properties"); shown {
 				l.Errorf("tracing has changed the event: %s", event)
 			}
@@ -120,7 +121,7 @@ func TestATraceOutlastsRetryAfterAndARestart(t *testing.T) {
 	inTracedLocation(t, func(l *tracedLocation) {
 		r.deploy(l.location)
 		for _, event := range []string{`{"path":"/seconds","reply":"out"}`, `{"path":"/own","headers":{"traceparent":"mine"}}`} {
-			_, err := api.FunctionsOf(l.service).Call(l.request("call"), l.root(), "notify", []byte(event))
+			_, err := functions.Of(l.service).Call(l.request("call"), l.root(), "notify", []byte(event))
 			l.check(err)
 		}
 		l.check(l.call("notify", `{"path":"/untraced"}`))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -22,7 +23,7 @@ func TestFailingMessageBecomesFault(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		l.publish("in", "0") // precedes the deployment
-		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 3}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "copy", Stream: "in", Attempts: 3}, func(event value.Value, ask func(string, ...string)) error {
 			if err := copyToOut(event, ask); field(event, "value").String() != "5" {
 				return err
 			}
@@ -39,7 +40,7 @@ func TestLocalStream(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		l.createStream(api.StreamInfo{Name: "here", Local: true})
-		l.deploy(api.DeployRequest{Name: "copy", Stream: "here"}, copyToOut)
+		l.deploy(functions.DeployRequest{Name: "copy", Stream: "here"}, copyToOut)
 		l.publish("here", "7", `"hello"`)
 		time.Sleep(time.Second)
 		l.expect("out", `7 "hello"`)
@@ -51,11 +52,11 @@ func TestVersionsShareTheirStream(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		for i, stream := range []string{"in", "in", ""} {
-			l.deploy(api.DeployRequest{Name: "copy", Source: "version " + strconv.Itoa(i), Stream: stream}, copyToOut)
+			l.deploy(functions.DeployRequest{Name: "copy", Source: "version " + strconv.Itoa(i), Stream: stream}, copyToOut)
 			l.publish("in", strconv.Itoa(i+1))
 			time.Sleep(time.Second)
 		}
-		_, err := api.FunctionsOf(l.service).RollBack(l.Context(), l.root(), "copy", "")
+		_, err := functions.Of(l.service).RollBack(l.Context(), l.root(), "copy", "")
 		l.check(err)
 		l.publish("in", "4")
 		time.Sleep(time.Second)
@@ -75,13 +76,13 @@ func TestDropRemovesTheSubscription(t *testing.T) {
 			}
 		}
 		for _, name := range []string{"a", "b", "c"} {
-			l.deploy(api.DeployRequest{Name: name, Stream: "in"}, copyToOut)
+			l.deploy(functions.DeployRequest{Name: name, Stream: "in"}, copyToOut)
 		}
 		expect(3)
-		l.check(api.FunctionsOf(l.service).Drop(l.Context(), l.root(), "a"))
+		l.check(functions.Of(l.service).Drop(l.Context(), l.root(), "a"))
 		expect(2)
 		l.stop()
-		l.check(api.FunctionsOf(l.service).Drop(l.Context(), l.root(), "b"))
+		l.check(functions.Of(l.service).Drop(l.Context(), l.root(), "b"))
 		expect(2)
 		l.start()
 		expect(1)
@@ -91,7 +92,7 @@ func TestDropRemovesTheSubscription(t *testing.T) {
 func TestLoopEnds(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
-		l.deploy(api.DeployRequest{Name: "echo", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "echo", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
 			n, _ := field(event, "value").Int64()
 			ask("publish", `"in"`, fmt.Sprint(n+1), "{}")
 			return nil
@@ -107,7 +108,7 @@ func TestNoCallWhileWritesAreRefused(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		calls := make(chan struct{}, 100)
-		l.deploy(api.DeployRequest{Name: "count", Stream: "in"}, func(value.Value, func(string, ...string)) error { calls <- struct{}{}; return nil })
+		l.deploy(functions.DeployRequest{Name: "count", Stream: "in"}, func(value.Value, func(string, ...string)) error { calls <- struct{}{}; return nil })
 		for before, pulling := range []bool{true, false} {
 			time.Sleep(time.Second)
 			if !pulling {
@@ -135,7 +136,7 @@ func TestSchedule(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		start := l.service.Now() // virtual time starts at midnight
-		l.deploy(api.DeployRequest{Name: "clock", Schedule: "every 1m"}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "clock", Schedule: "every 1m"}, func(event value.Value, ask func(string, ...string)) error {
 			at, _ := field(field(event, "value"), "scheduledAt").Int64()
 			ask("publish", `"out"`, fmt.Sprint(float64(at-start)/60_000), "{}")
 			return nil
@@ -153,7 +154,7 @@ func TestSchedule(t *testing.T) {
 func TestTimersFireOnceWhenDue(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
-		l.deploy(api.DeployRequest{Name: "remind", Source: "uses timers"}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "remind", Source: "uses timers"}, func(event value.Value, ask func(string, ...string)) error {
 			if field(event, "stream").Str() == "remind-timers" {
 				return copyToOut(event, ask)
 			}
@@ -177,14 +178,14 @@ func TestReports(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		logEvent := func(event value.Value, ask func(string, ...string)) error { ask("log", event.String()); return nil }
-		l.deploy(api.DeployRequest{Name: "greet"}, logEvent)
+		l.deploy(functions.DeployRequest{Name: "greet"}, logEvent)
 		l.check(l.call("greet", "1"))
 		l.createStream(api.StreamInfo{Name: "function-metrics"})
 		l.expectOne("function-metrics", `{"calls":1,"failed":0,"function":"greet","location":"fra","ms":`)
 
 		l.createStream(api.StreamInfo{Name: "function-logs"})
 		l.expectOne("function-logs", `"function":"greet","level":"info","location":"fra","text":"1"`)
-		l.deploy(api.DeployRequest{Name: "watch", Stream: "function-logs"}, logEvent)
+		l.deploy(functions.DeployRequest{Name: "watch", Stream: "function-logs"}, logEvent)
 		l.stop()
 		l.start()
 		l.check(l.call("greet", "2"))
@@ -213,7 +214,7 @@ func TestRequestsAreRepeated(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	inLocation(t, func(l *location) {
-		l.deploy(api.DeployRequest{Name: "notify", Hosts: []string{strings.TrimPrefix(server.URL, "http://")}}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "notify", Hosts: []string{strings.TrimPrefix(server.URL, "http://")}}, func(event value.Value, ask func(string, ...string)) error {
 			ask("request", strconv.Quote(server.URL+field(event, "path").Str()), event.Without("path").String())
 			return nil
 		})
@@ -235,7 +236,7 @@ func TestRequestsAreRepeated(t *testing.T) {
 func TestFaultOfLargeMessage(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
-		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
 			if field(event, "value").Kind() == value.KindString {
 				return errors.New("no number")
 			}

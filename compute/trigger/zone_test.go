@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
@@ -15,7 +17,7 @@ func TestScheduleInATimeZone(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		start := l.service.Now() // virtual time starts at midnight UTC, which is 05:45 in Kathmandu
-		l.deploy(api.DeployRequest{Name: "clock", Schedule: "CRON_TZ=Asia/Kathmandu 47 5 * * sat-sun"}, func(event value.Value, ask func(string, ...string)) error {
+		l.deploy(functions.DeployRequest{Name: "clock", Schedule: "CRON_TZ=Asia/Kathmandu 47 5 * * sat-sun"}, func(event value.Value, ask func(string, ...string)) error {
 			at, _ := field(field(event, "value"), "scheduledAt").Int64()
 			ask("publish", `"out"`, value.Int((at-start)/60_000).String(), "{}")
 			return nil
@@ -30,9 +32,9 @@ func TestExtendedSchedulesAreRefusedBesideAnOlderLocation(t *testing.T) {
 	inLocation(t, func(l *location) {
 		l.level.Store(feature.TimeZones - 1)
 		idle := func(value.Value, func(string, ...string)) error { return nil }
-		l.deploy(api.DeployRequest{Name: "clock", Schedule: "0 3 * * mon-fri"}, idle)
-		_, ofFunction := api.FunctionsOf(l.service).Deploy(l.Context(), l.root(), api.DeployRequest{Name: "clock", Source: "clock", Schedule: "@daily"})
-		_, ofPipeline := api.PipelinesOf(l.service).Deploy(l.Context(), l.root(), api.PipelineRequest{Name: "ticks",
+		l.deploy(functions.DeployRequest{Name: "clock", Schedule: "0 3 * * mon-fri"}, idle)
+		_, ofFunction := functions.Of(l.service).Deploy(l.Context(), l.root(), functions.DeployRequest{Name: "clock", Source: "clock", Schedule: "@daily"})
+		_, ofPipeline := pipelines.Of(l.service).Deploy(l.Context(), l.root(), pipelines.DeployRequest{Name: "ticks",
 			Text: "CREATE TRIGGER t WITH (expression = 'CRON_TZ=Asia/Tokyo 0 0 7 ? * *'); INSERT INTO days SELECT triggered_time AS at FROM t;"})
 		for _, err := range []error{ofFunction, ofPipeline} {
 			if err == nil || !strings.Contains(err.Error(), feature.Name(feature.TimeZones)) {

@@ -9,10 +9,12 @@ import (
 )
 
 // workerRoutes has the handlers that functions and pipelines share.
-type workerRoutes struct{ kind api.WorkerKind }
+type workerRoutes struct {
+	find func(s *api.Service, c *api.Call, name string) api.Worker
+}
 
 func (r workerRoutes) worker(q *request) api.Worker {
-	return api.Worker{Service: q.server.service, Call: &q.call, Kind: r.kind, Name: q.path.at(1)}
+	return r.find(q.server.service, &q.call, q.path.at(1))
 }
 
 func (r workerRoutes) retryFaults(q *request) error {

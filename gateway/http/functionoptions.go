@@ -3,7 +3,7 @@ package http
 import (
 	"math"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 )
 
 // functionOptions lists the members of a deployment that earlier versions ignore, so that clients can ask before they rely on one.
@@ -12,7 +12,7 @@ func functionOptions() []string {
 }
 
 // readFunctionOptions reads the members of functionOptions.
-func readFunctionOptions(f *fields, d *api.DeployRequest) {
+func readFunctionOptions(f *fields, d *functions.DeployRequest) {
 	d.Strict, d.Action, d.Tickets, d.SourceMap = f.flag("strict", false), f.flag("action", false), namesIn(f, "tickets"), f.text("sourceMap")
 	runAs := f.text("runAs")
 	if d.RunAsCaller = runAs == "caller"; runAs != "" && !d.RunAsCaller {

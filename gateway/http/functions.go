@@ -6,14 +6,14 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func (q *request) functions() api.Functions { return api.FunctionsOf(q.server.service) }
+func (q *request) functions() functions.Verbs { return functions.Of(q.server.service) }
 
 // deployment describes a version of a function.
-func deployment(f *api.Deployment) value.Value {
+func deployment(f *functions.Deployment) value.Value {
 	out := []value.Member{str("name", f.Name), str("version", f.Version), str("deployed", isoTime(f.Deployed)), str("user", f.User)}
 	if f.Roles != nil {
 		out = append(out, member("roles", textArray(f.Roles)))
@@ -75,7 +75,7 @@ func (q *request) listDeployments() error {
 }
 
 // functionMetricsValue describes the metrics of a function.
-func functionMetricsValue(f *api.FunctionStats) value.Value {
+func functionMetricsValue(f *functions.Stats) value.Value {
 	out := value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
 		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Partitions, partitionValue)), member("connections", each(f.Connections, connectionValue)))
 	if f.BlockedReason != "" {
@@ -90,7 +90,7 @@ func (q *request) deployFunction() error {
 		return err
 	}
 	f := object(body)
-	d := api.DeployRequest{Name: q.path.at(1), Source: f.want("code"), Language: f.text("language"), Stream: f.text("stream"), Schedule: f.text("schedule"), Attempts: int(f.integer("attempts", 0, 0, 1000)),
+	d := functions.DeployRequest{Name: q.path.at(1), Source: f.want("code"), Language: f.text("language"), Stream: f.text("stream"), Schedule: f.text("schedule"), Attempts: int(f.integer("attempts", 0, 0, 1000)),
 		Roles: namesIn(f, "roles"), Hosts: namesIn(f, "hosts"), Secrets: namesIn(f, "secrets"), Public: f.flag("public", false)}
 	readFunctionOptions(f, &d)
 	if f.err != nil {
@@ -110,7 +110,7 @@ func (q *request) deployFunction() error {
 
 // activationMembers returns the reply to a request that has activated a
 // version. It warns if the backlog of the previous version is dropped.
-func activationMembers(result value.Value, active *api.Deployment, before api.FunctionBacklog) []value.Member {
+func activationMembers(result value.Value, active *functions.Deployment, before functions.Backlog) []value.Member {
 	var warnings []string
 	if before.Messages > 0 && before.Stream != active.Stream {
 		warnings = append(warnings, fmt.Sprintf("the trigger of %s has changed, which drops the messages of %q that it had not handled (%d)", active.Name, before.Stream, before.Messages))
@@ -196,7 +196,7 @@ func (q *request) listFunctionLogs() error {
 	if err != nil {
 		return err
 	}
-	var lines []api.FunctionLog
+	var lines []functions.LogLine
 	err = q.longPoll(func(ctx context.Context, wait time.Duration) (err error) {
 		lines, err = q.functions().Logs(ctx, &q.call, q.path.at(1), uint64(after), limit, wait)
 		return err
@@ -204,7 +204,7 @@ func (q *request) listFunctionLogs() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(lines, func(l *api.FunctionLog) value.Value {
+	return q.result(http.StatusOK, each(lines, func(l *functions.LogLine) value.Value {
 		return value.Object(member("number", value.Int(int64(l.Number))), str("at", isoTime(l.At)), str("version", l.Version), str("level", l.Level), str("text", l.Text))
 	}))
 }
@@ -214,7 +214,7 @@ func (q *request) listSecrets() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(list, func(s *api.Secret) value.Value {
+	return q.result(http.StatusOK, each(list, func(s *functions.Secret) value.Value {
 		return value.Object(str("name", s.Name), str("changed", isoTime(s.Changed)), str("user", s.User))
 	}))
 }
@@ -248,7 +248,7 @@ func (q *request) listUserFunctions() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(list, func(f *api.ForQueries) value.Value {
+	return q.result(http.StatusOK, each(list, func(f *functions.ForQueries) value.Value {
 		return value.Object(str("name", f.Name), str("code", f.Code), member("isDeterministic", value.Bool(f.Deterministic)))
 	}))
 }
@@ -259,7 +259,7 @@ func (q *request) createUserFunction() error {
 		return err
 	}
 	f := object(body)
-	function := api.ForQueries{Name: f.want("name"), Code: f.want("code"), Deterministic: f.flag("isDeterministic", false)}
+	function := functions.ForQueries{Name: f.want("name"), Code: f.want("code"), Deterministic: f.flag("isDeterministic", false)}
 	if f.err != nil {
 		return f.err
 	}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -201,7 +201,7 @@ func (w *world) work() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {
-		api.FunctionsOf(w.server.service).Run(ctx, w.server.service.RunnerEnv("demo", "_system", f, streams))
+		functions.Of(w.server.service).Run(ctx, functions.RunnerEnv(w.server.service, "demo", "_system", f, streams))
 	})
 	w.t.Cleanup(func() { cancel(); done.Wait() })
 }

@@ -3,7 +3,7 @@ package http
 import (
 	"net/http"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/roles"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -11,26 +11,26 @@ import (
 // and /key/ID/...
 
 // subject reads the resource that the path names after /database. Drivers of the AQL family put a collection directly after its database.
-func (q *request) subject() api.Subject {
-	s := api.Subject{Fabric: q.path.at(3), Kind: q.path.at(4), Name: q.path.at(5)}
-	if q.path.n == 5 && !api.HasLevels(s.Kind) {
-		s.Kind, s.Name = api.KindCollection, s.Kind
+func (q *request) subject() roles.Subject {
+	s := roles.Subject{Fabric: q.path.at(3), Kind: q.path.at(4), Name: q.path.at(5)}
+	if q.path.n == 5 && !roles.HasLevels(s.Kind) {
+		s.Kind, s.Name = roles.KindCollection, s.Kind
 	}
 	return s
 }
 
 // levelName is the name of a subject in a reply.
-func levelName(s api.Subject) string {
+func levelName(s roles.Subject) string {
 	switch s.Kind {
 	case "":
 		return s.Fabric
-	case api.KindStream:
+	case roles.KindStream:
 		return s.Name
 	}
 	return s.Fabric + "/" + s.Name
 }
 
-func levelsOf(list []api.NamedLevel, full bool) value.Value {
+func levelsOf(list []roles.NamedLevel, full bool) value.Value {
 	out := make([]value.Member, len(list))
 	for i, l := range list {
 		out[i] = str(l.Name, string(l.Level))
@@ -47,7 +47,7 @@ func (q *request) fabricLevels() error {
 	if err != nil {
 		return err
 	}
-	all, err := q.server.service.FabricLevels(q.ctx, &q.call, q.holder(), full)
+	all, err := roles.Of(q.server.service).FabricLevels(q.ctx, &q.call, q.holder(), full)
 	if err != nil {
 		return err
 	}
@@ -62,13 +62,13 @@ func (q *request) level() error {
 	}
 	subject := q.subject()
 	if subject.Kind != "" && subject.Name == "" {
-		all, err := q.server.service.Levels(q.ctx, &q.call, q.holder(), subject, full)
+		all, err := roles.Of(q.server.service).Levels(q.ctx, &q.call, q.holder(), subject, full)
 		if err != nil {
 			return err
 		}
 		return q.result(http.StatusOK, levelsOf(all, false))
 	}
-	l, err := q.server.service.Level(q.ctx, &q.call, q.holder(), subject)
+	l, err := roles.Of(q.server.service).Level(q.ctx, &q.call, q.holder(), subject)
 	if err != nil {
 		return err
 	}
@@ -76,14 +76,14 @@ func (q *request) level() error {
 }
 
 // grant reads the level of a body.
-func (q *request) grant() (api.Level, error) {
+func (q *request) grant() (roles.Level, error) {
 	body, err := q.json()
 	if err != nil {
 		return "", err
 	}
 	f := object(body)
 	l := f.want("grant")
-	return api.Level(l), f.err
+	return roles.Level(l), f.err
 }
 
 // setLevel answers PUT /user/NAME/database/FABRIC and what is below it.
@@ -93,7 +93,7 @@ func (q *request) setLevel() error {
 		return err
 	}
 	subject := q.subject()
-	if err := q.server.service.SetLevel(q.ctx, &q.call, q.holder(), subject, l); err != nil {
+	if err := roles.Of(q.server.service).SetLevel(q.ctx, &q.call, q.holder(), subject, l); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str(levelName(subject), string(l)))
@@ -101,7 +101,7 @@ func (q *request) setLevel() error {
 
 // clearLevel answers DELETE /user/NAME/database/FABRIC and what is below it.
 func (q *request) clearLevel() error {
-	if err := q.server.service.SetLevel(q.ctx, &q.call, q.holder(), q.subject(), ""); err != nil {
+	if err := roles.Of(q.server.service).SetLevel(q.ctx, &q.call, q.holder(), q.subject(), ""); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted)
@@ -109,7 +109,7 @@ func (q *request) clearLevel() error {
 
 // billing answers GET /user/NAME/billing.
 func (q *request) billing() error {
-	l, err := q.server.service.Billing(q.ctx, &q.call, q.holder())
+	l, err := roles.Of(q.server.service).Billing(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (q *request) setBilling() error {
 	if err != nil {
 		return err
 	}
-	if err := q.server.service.SetBilling(q.ctx, &q.call, q.holder(), l); err != nil {
+	if err := roles.Of(q.server.service).SetBilling(q.ctx, &q.call, q.holder(), l); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str("billing", string(l)))
@@ -130,7 +130,7 @@ func (q *request) setBilling() error {
 
 // clearBilling answers DELETE /user/NAME/billing.
 func (q *request) clearBilling() error {
-	if err := q.server.service.SetBilling(q.ctx, &q.call, q.holder(), ""); err != nil {
+	if err := roles.Of(q.server.service).SetBilling(q.ctx, &q.call, q.holder(), ""); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted)
@@ -138,7 +138,7 @@ func (q *request) clearBilling() error {
 
 // attributes answers GET /user/NAME/attributes.
 func (q *request) attributes() error {
-	all, err := q.server.service.Attributes(q.ctx, &q.call, q.holder())
+	all, err := roles.Of(q.server.service).Attributes(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (q *request) setAttributes() error {
 	if err != nil {
 		return err
 	}
-	all, err := q.server.service.SetAttributes(q.ctx, &q.call, q.holder(), body)
+	all, err := roles.Of(q.server.service).SetAttributes(q.ctx, &q.call, q.holder(), body)
 	if err != nil {
 		return err
 	}
@@ -165,9 +165,9 @@ const allAttributes = "truncate"
 func (q *request) removeAttribute() error {
 	var err error
 	if name := q.path.at(3); name != allAttributes {
-		_, err = q.server.service.SetAttributes(q.ctx, &q.call, q.holder(), value.Object(member(name, value.Null())))
+		_, err = roles.Of(q.server.service).SetAttributes(q.ctx, &q.call, q.holder(), value.Object(member(name, value.Null())))
 	} else {
-		err = q.server.service.ClearAttributes(q.ctx, &q.call, q.holder())
+		err = roles.Of(q.server.service).ClearAttributes(q.ctx, &q.call, q.holder())
 	}
 	if err != nil {
 		return err

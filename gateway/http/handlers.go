@@ -3,7 +3,8 @@ package http
 import (
 	"net/http"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 )
 
 // handlers maps the id of each operation to its handler.
@@ -195,8 +196,8 @@ var handlers = map[string]func(*request) error{
 	"movePipeline":             (*request).movePipeline,
 	"getPipeline":              (*request).getPipeline,
 	"dropPipeline":             (*request).dropPipeline,
-	"retryPipelineFaults":      workerRoutes{api.PipelineWorker}.retryFaults,
-	"listPipelineDeliveries":   workerRoutes{api.PipelineWorker}.listDeliveries,
+	"retryPipelineFaults":      workerRoutes{pipelines.Worker}.retryFaults,
+	"listPipelineDeliveries":   workerRoutes{pipelines.Worker}.listDeliveries,
 	"tryPipeline":              (*request).tryPipeline,
 	"listStreamApps":           (*request).listStreamApps,
 	"createStreamApp":          (*request).createStreamApp,
@@ -218,8 +219,8 @@ var handlers = map[string]func(*request) error{
 	"callFunction":             (*request).callFunction,
 	"tryFunction":              (*request).tryFunction,
 	"rollBackFunction":         (*request).rollBackFunction,
-	"retryFunctionFaults":      workerRoutes{api.FunctionWorker}.retryFaults,
-	"listFunctionDeliveries":   workerRoutes{api.FunctionWorker}.listDeliveries,
+	"retryFunctionFaults":      workerRoutes{functions.Worker}.retryFaults,
+	"listFunctionDeliveries":   workerRoutes{functions.Worker}.listDeliveries,
 	"listFunctionLogs":         (*request).listFunctionLogs,
 	"saveWorker":               (*request).saveWorker,
 	"listWorkers":              (*request).listWorkers,

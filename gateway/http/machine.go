@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/tenants"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -75,7 +76,7 @@ func (q *request) getDatacenter() error {
 func (q *request) getTenantDatacenters() error {
 	tenant := q.path.at(2)
 	if q.call.Identity.Admin() {
-		if _, err := q.server.service.Tenant(q.ctx, &q.call, tenant); err != nil {
+		if _, err := tenants.Of(q.server.service).Tenant(q.ctx, &q.call, tenant); err != nil {
 			return err
 		}
 	} else if tenant != q.call.Tenant {

@@ -6,7 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -103,7 +104,7 @@ func runPipelines(w *world) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {
-		api.PipelinesOf(w.server.service).Run(ctx, w.server.service.RunnerEnv("demo", "_system", f, streams))
+		pipelines.Of(w.server.service).Run(ctx, functions.RunnerEnv(w.server.service, "demo", "_system", f, streams))
 	})
 	w.t.Cleanup(func() { cancel(); done.Wait() })
 }

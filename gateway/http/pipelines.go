@@ -4,13 +4,14 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func (q *request) pipelines() api.Pipelines { return api.PipelinesOf(q.server.service) }
+func (q *request) pipelines() pipelines.Verbs { return pipelines.Of(q.server.service) }
 
 // pipelineValue describes a pipeline.
-func pipelineValue(p *api.PipelineInfo) value.Value {
+func pipelineValue(p *pipelines.Info) value.Value {
 	count := func(name string, n int64) value.Member { return member(name, value.Int(n)) }
 	partitions := each(p.Partitions, func(s *api.PartitionInfo) value.Value {
 		return withState(&s.State, str("name", s.Name), str("home", s.Home), count("backlog", s.Backlog), str("waits", s.BlockedReason),
@@ -28,7 +29,7 @@ func connectionValue(c *api.Connection) value.Value {
 }
 
 // withState completes the description of a pipeline, or of one of its partitions.
-func withState(s *api.PipelineState, members ...value.Member) value.Value {
+func withState(s *pipelines.State, members ...value.Member) value.Value {
 	members = append(members, member("bytes", value.Int(s.Bytes)), member("watermark", value.Int(s.Watermark)), member("stateLost", value.Bool(s.Lost)))
 	if s.HeldBy.Stream != "" {
 		members = append(members, member("heldBy", value.Object(str("stream", s.HeldBy.Stream), str("location", s.HeldBy.Location))))
@@ -50,7 +51,7 @@ func (q *request) deployPipeline() error {
 		return err
 	}
 	f := object(body)
-	r := api.PipelineRequest{Name: q.path.at(1), Text: f.want("text"), Active: f.flag("active", true), Locations: f.texts("locations"), Restart: f.flagOr("restart")}
+	r := pipelines.DeployRequest{Name: q.path.at(1), Text: f.want("text"), Active: f.flag("active", true), Locations: f.texts("locations"), Restart: f.flagOr("restart")}
 	if f.err != nil {
 		return f.err
 	}

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/tenants"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func planMembers(p *api.Plan) []value.Member {
+func planMembers(p *tenants.Plan) []value.Member {
 	var limits []value.Member
 	for _, name := range slices.Sorted(maps.Keys(p.Limits)) {
 		limits = append(limits, member(name, value.Int(p.Limits[name])))
@@ -19,11 +20,11 @@ func planMembers(p *api.Plan) []value.Member {
 
 // listPlans answers GET /plans.
 func (q *request) listPlans() error {
-	all, err := q.server.service.Plans(&q.call)
+	all, err := tenants.Of(q.server.service).Plans(&q.call)
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(all, func(p *api.Plan) value.Value { return value.Object(planMembers(p)...) }))
+	return q.result(http.StatusOK, each(all, func(p *tenants.Plan) value.Value { return value.Object(planMembers(p)...) }))
 }
 
 // setPlan answers PUT /plan/PLAN.
@@ -36,7 +37,7 @@ func (q *request) setPlan() error {
 	if !ok || limits.Kind() != value.KindObject {
 		return api.Fail(api.BadParameter, "limits: want an object, as in {\"limits\": {\"streams\": 10}}")
 	}
-	p := api.Plan{Name: q.path.at(1), Limits: map[string]int64{}}
+	p := tenants.Plan{Name: q.path.at(1), Limits: map[string]int64{}}
 	for _, m := range limits.Members() {
 		n, ok := m.Value.Int64()
 		if !ok {
@@ -44,7 +45,7 @@ func (q *request) setPlan() error {
 		}
 		p.Limits[m.Name] = n
 	}
-	if err := q.server.service.SetPlan(q.ctx, &q.call, p); err != nil {
+	if err := tenants.Of(q.server.service).SetPlan(q.ctx, &q.call, p); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, planMembers(&p)...)
@@ -53,7 +54,7 @@ func (q *request) setPlan() error {
 // removePlan answers DELETE /plan/PLAN.
 func (q *request) removePlan() error {
 	name := q.path.at(1)
-	if err := q.server.service.DropPlan(q.ctx, &q.call, name); err != nil {
+	if err := tenants.Of(q.server.service).DropPlan(q.ctx, &q.call, name); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str("name", name))

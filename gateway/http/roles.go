@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/roles"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // roleMembers describes a role: its name, its rules, what they imply, and warnings.
-func roleMembers(r *api.Role) []value.Member {
+func roleMembers(r *roles.Role) []value.Member {
 	out := append([]value.Member{str("name", r.Name)}, r.Rules.Members()...)
 	var implied, readable []value.Member
 	for _, name := range r.Readable {
@@ -32,16 +33,16 @@ func roleMembers(r *api.Role) []value.Member {
 
 // listRoles answers GET /role.
 func (q *request) listRoles() error {
-	all, err := q.server.service.Roles(q.ctx, &q.call)
+	all, err := roles.Of(q.server.service).Roles(q.ctx, &q.call)
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(all, func(r *api.Role) value.Value { return value.Object(roleMembers(r)...) }))
+	return q.result(http.StatusOK, each(all, func(r *roles.Role) value.Value { return value.Object(roleMembers(r)...) }))
 }
 
 // showRole answers GET /role/ROLE.
 func (q *request) showRole() error {
-	r, err := q.server.service.Role(q.ctx, &q.call, q.path.at(1))
+	r, err := roles.Of(q.server.service).Role(q.ctx, &q.call, q.path.at(1))
 	if err != nil {
 		return err
 	}
@@ -59,7 +60,7 @@ func (q *request) setRole() error {
 			rules = rules.Without(name)
 		}
 	}
-	r, err := q.server.service.SetRole(q.ctx, &q.call, q.path.at(1), rules)
+	r, err := roles.Of(q.server.service).SetRole(q.ctx, &q.call, q.path.at(1), rules)
 	if err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func (q *request) setRole() error {
 
 // removeRole answers DELETE /role/ROLE.
 func (q *request) removeRole() error {
-	if err := q.server.service.DropRole(q.ctx, &q.call, q.path.at(1)); err != nil {
+	if err := roles.Of(q.server.service).DropRole(q.ctx, &q.call, q.path.at(1)); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str("name", q.path.at(1)))
@@ -79,7 +80,7 @@ func (q *request) holder() api.Holder { return q.call.HolderOf(q.path.at(1), q.p
 
 // rolesOf answers GET /user/NAME/roles and GET /key/ID/roles.
 func (q *request) rolesOf() error {
-	roles, unlimited, err := q.server.service.RolesOf(q.ctx, &q.call, q.holder())
+	roles, unlimited, err := roles.Of(q.server.service).RolesOf(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
 	}
@@ -95,11 +96,11 @@ func (q *request) setRolesOf() error {
 	if list, ok := body.Get("roles"); ok {
 		body = list
 	}
-	roles, err := texts("roles", body)
+	names, err := texts("roles", body)
 	if err != nil {
 		return err
 	}
-	if err := q.server.service.SetRoles(q.ctx, &q.call, q.holder(), roles); err != nil {
+	if err := roles.Of(q.server.service).SetRoles(q.ctx, &q.call, q.holder(), names); err != nil {
 		return err
 	}
 	return q.rolesOf()
@@ -107,7 +108,7 @@ func (q *request) setRolesOf() error {
 
 // unrestrict answers DELETE /user/NAME/roles and DELETE /key/ID/roles.
 func (q *request) unrestrict() error {
-	if err := q.server.service.Unrestrict(q.ctx, &q.call, q.holder()); err != nil {
+	if err := roles.Of(q.server.service).Unrestrict(q.ctx, &q.call, q.holder()); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, member("result", value.Array()), member("unlimited", value.Bool(true)))

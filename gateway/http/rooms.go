@@ -7,12 +7,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/rooms"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // listGuests answers GET /streams/S/rooms/R.
 func (q *request) listGuests() error {
-	guests, err := api.RoomsOf(q.server.service).Guests(&q.call, q.path.at(1), q.path.at(3))
+	guests, err := rooms.Of(q.server.service).Guests(&q.call, q.path.at(1), q.path.at(3))
 	if err != nil {
 		return err
 	}
@@ -33,7 +34,7 @@ func (q *request) sayInRoom() error {
 	if err != nil {
 		return err
 	}
-	if err := api.RoomsOf(q.server.service).Say(&q.call, q.path.at(1), q.path.at(3), "", message); err != nil {
+	if err := rooms.Of(q.server.service).Say(&q.call, q.path.at(1), q.path.at(3), "", message); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted)
@@ -55,7 +56,7 @@ func (q *request) enterRoom() error {
 	if err != nil {
 		return err
 	}
-	rooms := api.RoomsOf(q.server.service)
+	rooms := rooms.Of(q.server.service)
 	guest, err := rooms.Enter(&q.call, q.path.at(1), q.path.at(3), data)
 	if err != nil {
 		return err
@@ -106,7 +107,7 @@ func (q *request) serveRoom(f *follower[[]byte], r *socketClient, heartbeats boo
 const maxRoomFrameBytes = 128 << 10 // the largest frame that a guest may send
 
 // handleRoomFrame handles a frame from a guest, which has a message, new data or both.
-func (q *request) handleRoomFrame(ctx context.Context, guest api.RoomGuest, text []byte) error {
+func (q *request) handleRoomFrame(ctx context.Context, guest rooms.Guest, text []byte) error {
 	frame, err := value.Parse(text, value.DefaultLimits)
 	if err != nil {
 		return api.AsError(err)
@@ -116,7 +117,7 @@ func (q *request) handleRoomFrame(ctx context.Context, guest api.RoomGuest, text
 	if !hasMessage && !hasData {
 		return api.Fail(api.BadParameter, "want an object with message or data")
 	}
-	rooms := api.RoomsOf(q.server.service)
+	rooms := rooms.Of(q.server.service)
 	return q.socketWrite(ctx, func(_ context.Context, r *api.Request) error {
 		if hasData {
 			if err := rooms.Change(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {

@@ -1,6 +1,10 @@
 package http
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/selvedge-db/selvedge/api/tenants"
+)
 
 // signUp answers POST /_open/sign-up.
 func (q *request) signUp() error {
@@ -13,7 +17,7 @@ func (q *request) signUp() error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := q.server.service.RequestSignUp(email, q.address()); err != nil {
+	if err := tenants.Of(q.server.service).RequestSignUp(email, q.address()); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted)
@@ -34,7 +38,7 @@ func (q *request) confirmSignUp() error {
 	if f.err != nil {
 		return f.err
 	}
-	token, id, err := q.server.service.ConfirmSignUp(ctx, link, password)
+	token, id, err := tenants.Of(q.server.service).ConfirmSignUp(ctx, link, password)
 	if err != nil {
 		return err
 	}

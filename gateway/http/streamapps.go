@@ -4,14 +4,14 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // streamApp describes a pipeline as a stream application, which is what clients
 // of the compatible API call it.
 
-func (q *request) streamApp(p *api.PipelineInfo) value.Value {
+func (q *request) streamApp(p *pipelines.Info) value.Value {
 	regions := p.Locations
 	if len(regions) == 0 {
 		regions = q.memberNames()
@@ -30,26 +30,26 @@ func (q *request) memberNames() (out []string) {
 }
 
 // apps answers with stream applications.
-func (q *request) apps(list []api.PipelineInfo, err error) error {
+func (q *request) apps(list []pipelines.Info, err error) error {
 	if err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, member("streamApps", each(list, q.streamApp)))
 }
 
-func (q *request) appOf(p api.PipelineInfo, err error) error {
-	return q.apps([]api.PipelineInfo{p}, err)
+func (q *request) appOf(p pipelines.Info, err error) error {
+	return q.apps([]pipelines.Info{p}, err)
 }
 
 // definition reads the program in the body. Its name comes from @App:name or from the path. Regions that are not locations of the fabric are
 // ignored, because a program may name those of another system.
-func (q *request) definition(name string) (r api.PipelineRequest, err error) {
+func (q *request) definition(name string) (r pipelines.DeployRequest, err error) {
 	body, err := q.json()
 	if err != nil {
 		return r, err
 	}
 	f := object(body)
-	r = api.PipelineRequest{Name: name, Text: f.want("definition"), Active: true}
+	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: true}
 	if regions, _ := body.Get("regions"); regions.Kind() == value.KindArray && f.err == nil {
 		r.Locations = []string{}
 		for _, location := range q.memberNames() {
@@ -59,7 +59,7 @@ func (q *request) definition(name string) (r api.PipelineRequest, err error) {
 		}
 	}
 	if name == "" && f.err == nil {
-		r.Name, f.err = api.ProgramName(r.Text)
+		r.Name, f.err = pipelines.ProgramName(r.Text)
 	}
 	return r, f.err
 }
@@ -109,7 +109,7 @@ func (q *request) activateStreamApp() error {
 	if err != nil {
 		return err
 	}
-	return q.appOf(q.pipelines().Deploy(q.ctx, &q.call, api.PipelineRequest{Name: p.Name, Text: p.Text, Active: active}))
+	return q.appOf(q.pipelines().Deploy(q.ctx, &q.call, pipelines.DeployRequest{Name: p.Name, Text: p.Text, Active: active}))
 }
 
 func (q *request) askStreamApp() error {

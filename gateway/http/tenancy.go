@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/tenants"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func tenantMembers(t *api.Tenant) []value.Member {
+func tenantMembers(t *tenants.Tenant) []value.Member {
 	status := "active"
 	if !t.Active {
 		status = "inactive"
@@ -21,7 +22,7 @@ func tenantMembers(t *api.Tenant) []value.Member {
 	return out
 }
 
-func (q *request) tenant(status int, t *api.Tenant, err error) error {
+func (q *request) tenant(status int, t *tenants.Tenant, err error) error {
 	if err != nil {
 		return err
 	}
@@ -30,15 +31,15 @@ func (q *request) tenant(status int, t *api.Tenant, err error) error {
 }
 
 func (q *request) listTenants() error {
-	all, err := q.server.service.Tenants(q.ctx, &q.call)
+	all, err := tenants.Of(q.server.service).Tenants(q.ctx, &q.call)
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(all, func(t *api.Tenant) value.Value { return value.Object(tenantMembers(t)...) }))
+	return q.result(http.StatusOK, each(all, func(t *tenants.Tenant) value.Value { return value.Object(tenantMembers(t)...) }))
 }
 
 func (q *request) getTenant() error {
-	t, err := q.server.service.Tenant(q.ctx, &q.call, q.path.at(1))
+	t, err := tenants.Of(q.server.service).Tenant(q.ctx, &q.call, q.path.at(1))
 	return q.tenant(http.StatusOK, &t, err)
 }
 
@@ -48,7 +49,7 @@ func (q *request) createTenant() error {
 		return err
 	}
 	f := object(body)
-	t := api.Tenant{Name: f.text("name"), Email: f.text("email"), DisplayName: f.text("displayName"), Plan: f.text("plan"), Contact: value.Object(), Metadata: value.Object()}
+	t := tenants.Tenant{Name: f.text("name"), Email: f.text("email"), DisplayName: f.text("displayName"), Plan: f.text("plan"), Contact: value.Object(), Metadata: value.Object()}
 	if f.err == nil && t.Name == "" && t.Email == "" {
 		f.err = api.Fail(api.BadParameter, "email or name is missing")
 	}
@@ -63,7 +64,7 @@ func (q *request) createTenant() error {
 	if f.err != nil {
 		return f.err
 	}
-	t, err = q.server.service.CreateTenant(q.ctx, &q.call, t, password, locations)
+	t, err = tenants.Of(q.server.service).CreateTenant(q.ctx, &q.call, t, password, locations)
 	return q.tenant(http.StatusCreated, &t, err)
 }
 
@@ -82,7 +83,7 @@ func (f *fields) names(name string) (out []string) {
 
 // tenantNotes reads the objects that are kept for the operator. Older clients
 // send "extra" for "metadata".
-func tenantNotes(f *fields) (c api.TenantChange) {
+func tenantNotes(f *fields) (c tenants.Change) {
 	for _, o := range []struct {
 		name string
 		to   **value.Value
@@ -114,13 +115,13 @@ func (q *request) updateTenant() error {
 	if f.err != nil {
 		return f.err
 	}
-	t, err := q.server.service.ChangeTenant(q.ctx, &q.call, q.path.at(1), c)
+	t, err := tenants.Of(q.server.service).ChangeTenant(q.ctx, &q.call, q.path.at(1), c)
 	return q.tenant(http.StatusOK, &t, err)
 }
 
 func (q *request) removeTenant() error {
 	name := q.path.at(1)
-	if err := q.server.service.DropTenant(q.ctx, &q.call, name); err != nil {
+	if err := tenants.Of(q.server.service).DropTenant(q.ctx, &q.call, name); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str("tenant", name), member("result", value.Bool(true)))

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -23,7 +24,7 @@ func (q *request) runScript() error {
 	}
 	f := object(body)
 	params, _ := body.Get("params")
-	s := api.Script{Action: f.want("action"), Params: params}
+	s := functions.Script{Action: f.want("action"), Params: params}
 	if f.err != nil {
 		return f.err
 	}

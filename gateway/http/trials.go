@@ -4,6 +4,8 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -14,9 +16,9 @@ func (q *request) tryFunction() error {
 		return err
 	}
 	f := object(body)
-	d := api.DeployRequest{Name: f.text("name"), Source: f.want("code"), Language: f.text("language"), Roles: namesIn(f, "roles"), Hosts: namesIn(f, "hosts"), Secrets: namesIn(f, "secrets")}
+	d := functions.DeployRequest{Name: f.text("name"), Source: f.want("code"), Language: f.text("language"), Roles: namesIn(f, "roles"), Hosts: namesIn(f, "hosts"), Secrets: namesIn(f, "secrets")}
 	readFunctionOptions(f, &d)
-	d.Public = d.Limits != (api.DeployRequest{}).Limits // limits are checked as those of a public function
+	d.Public = d.Limits != (functions.DeployRequest{}).Limits // limits are checked as those of a public function
 	if f.err != nil {
 		return f.err
 	}
@@ -31,8 +33,10 @@ func (q *request) tryFunction() error {
 	if err != nil {
 		return err
 	}
-	out := value.Object(str("error", t.Failure), member("logs", each(t.Logs, func(l *api.FunctionLog) value.Value { return value.Object(str("level", l.Level), str("text", l.Text)) })),
-		member("writes", each(t.Writes, func(w *api.TriedWrite) value.Value {
+	out := value.Object(str("error", t.Failure), member("logs", each(t.Logs, func(l *functions.LogLine) value.Value {
+		return value.Object(str("level", l.Level), str("text", l.Text))
+	})),
+		member("writes", each(t.Writes, func(w *functions.TriedWrite) value.Value {
 			return value.Object(str("method", w.Method), member("arguments", value.Lazy(w.Arguments)))
 		})), member("omitted", value.Int(int64(t.Omitted))), member("ms", value.Float(float64(t.Took.Microseconds())/1000)))
 	if t.Result != nil && t.Failure == "" {
@@ -65,10 +69,10 @@ func (q *request) tryPipeline() error {
 		return err
 	}
 	return q.result(http.StatusOK, value.Object(str("reads", t.Reads), member("writes", textArray(t.Writes)),
-		member("rows", each(t.Rows, func(r *api.TriedRow) value.Value {
+		member("rows", each(t.Rows, func(r *pipelines.TriedRow) value.Value {
 			return value.Object(str("into", r.Into), member("collection", value.Bool(r.Table)), member("eventTime", value.Int(r.Time)), member("value", value.Lazy(r.Text)))
 		})),
-		member("faults", each(t.Faults, func(f *api.TriedFault) value.Value {
+		member("faults", each(t.Faults, func(f *pipelines.TriedFault) value.Value {
 			return value.Object(member("message", value.Int(int64(f.Message))), str("error", f.Error))
 		})), member("late", value.Int(t.Late)), member("omitted", value.Int(int64(t.Omitted))), member("warnings", textArray(t.Warnings))))
 }

@@ -79,9 +79,9 @@ type world struct {
 
 const rootKey = "demo.root.secret"
 
-// functions runs the functions of all worlds, as to make an engine takes long. It exists before any test begins: a pool that is
+// functionPool runs the functions of all worlds, as to make an engine takes long. It exists before any test begins: a pool that is
 // created in a synctest bubble cannot be used outside of it. For the same reason no test in a bubble may call a function.
-var functions = sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
+var functionPool = sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
@@ -120,7 +120,7 @@ func worldOver(t testing.TB, limits api.Limits, shared *fabrictest.Store) *world
 	if _, err := a.CreateKey(ctx, "other", "root", "root", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	w.config = api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Delivery: w.deliveryOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions,
+	w.config = api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Delivery: w.deliveryOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functionPool,
 		Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
 	service := api.New(w.config)
 	if w.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{t}, nil))}); err != nil {

@@ -139,6 +139,7 @@ func measures(t *Tree) (out []measure) {
 		switch p.Path {
 		case "api":
 			out = append(out, measureAPIGoroutines(p)...)
+			out = append(out, measureAPILines(p))
 		case "fabric":
 			out = append(out, measureFabricFunctions(p))
 		}

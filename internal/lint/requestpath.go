@@ -1,8 +1,20 @@
 package lint
 
-import "go/ast"
+import (
+	"go/ast"
+)
 
-// checkRequestPath keeps gateways from calling api.Service.Begin, which authenticates but does not authorise, meter or audit.
+// skipsAuthorisation reports whether a name is that of a function of api which trusts its caller.
+func skipsAuthorisation(name string) bool {
+	switch name {
+	case "Begin", "Access", "Planet", "EndUserRegistry", "LoadRights", "RunAs", "RunTx", "Tx", "ForRunners", "RunnerEnv", "CallEnv",
+		"PublishUnchecked", "DescribeGlobal", "RemoveGlobal", "ForgetTenant":
+		return true
+	}
+	return false
+}
+
+// checkRequestPath keeps gateways from calling the parts of api that do not authorise, meter or audit.
 func checkRequestPath(t *Tree) (out []Finding) {
 	for _, p := range t.Packages {
 		for _, f := range p.Files {
@@ -14,8 +26,8 @@ func checkRequestPath(t *Tree) (out []Finding) {
 				if !ok {
 					return true
 				}
-				if s, ok := call.Fun.(*ast.SelectorExpr); ok && s.Sel.Name == "Begin" {
-					out = append(out, Finding{"calls", t.place(s.Pos()), "Begin skips authorisation and the audit log; use api.Service.Do or Open"})
+				if s, ok := call.Fun.(*ast.SelectorExpr); ok && skipsAuthorisation(s.Sel.Name) {
+					out = append(out, Finding{"calls", t.place(s.Pos()), s.Sel.Name + " skips authorisation and the audit log; use api.Service.Do or Open"})
 				}
 				return true
 			})

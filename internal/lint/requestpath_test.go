@@ -6,12 +6,14 @@ import (
 	"testing"
 )
 
-func TestGatewaysDoNotCallBegin(t *testing.T) {
+func TestGatewaysDoNotSkipAuthorisation(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]bool{"gateway/mqtt/x.go": true, "gateway/mqtt/x_test.go": false, "bench/x.go": false} {
-		found := lintSource(t, path, "package x\nfunc f(s service) { s.Begin() }")
-		if got := slices.ContainsFunc(found, func(f Finding) bool { return strings.Contains(f.Text, "Service.Do") }); got != want {
-			t.Errorf("%s: reported %v, want %v", path, got, want)
+		for _, name := range []string{"Begin", "Access", "RunAs"} {
+			found := lintSource(t, path, "package x\nfunc f(s service) { s."+name+"() }")
+			if got := slices.ContainsFunc(found, func(f Finding) bool { return strings.Contains(f.Text, "Service.Do") }); got != want {
+				t.Errorf("%s in %s: reported %v, want %v", name, path, got, want)
+			}
 		}
 	}
 }

@@ -122,6 +122,19 @@ func measureAPIGoroutines(p *Package) (out []measure) {
 	return out
 }
 
+// maxAPILines limits package api, without its tests. The verbs of a new feature belong in a package above it, as api/functions is.
+const maxAPILines = 16_000
+
+func measureAPILines(p *Package) measure {
+	lines := 0
+	for _, f := range p.Files {
+		if !f.Test {
+			lines += f.Lines
+		}
+	}
+	return measure{"package", p.Path, lines, maxAPILines, p.Path}
+}
+
 // measureFabricFunctions counts the exported functions of package fabric that should be methods.
 func measureFabricFunctions(p *Package) measure {
 	n := 0

@@ -26,6 +26,7 @@ func TestStructureLimits(t *testing.T) {
 		{"wait group in api", "api/x.go", "func f() { wg.Go(f) }", "", "goroutines api/x.go has 1"},
 		{"goroutine of a bulk request", "api/bulkchunks.go", "func f() { go f() }", "", ""},
 		{"goroutine below api", "api/audit/x.go", "func f() { go f() }", "", ""},
+		{"lines of api", "api/x.go", strings.Repeat("//\n", maxAPILines), "", "package api has"},
 		{"functions of fabric", "fabric/x.go", functions + "func f(*Core) {}", "", ""},
 		{"too many functions of fabric", "fabric/x.go", functions + "func G(*Tx) {}", "", "exported-functions fabric has 11"},
 	} {

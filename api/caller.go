@@ -1,0 +1,79 @@
+package api
+
+import (
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// RequireAdmin refuses callers who do not administer the fabric.
+func (c *Call) RequireAdmin() error {
+	if !c.Rights.Fabric().Has(policy.Admin) {
+		return Fail(Forbidden, "the right to admin the fabric %s is missing", quote(c.FabricName))
+	}
+	return nil
+}
+
+// RequirePlanetAdmin refuses callers that are not the user root of the planet's own tenant.
+func (c *Call) RequirePlanetAdmin() error {
+	if !c.Identity.Admin() {
+		return Fail(Forbidden, "only the user root of the planet's own tenant may do this")
+	}
+	return nil
+}
+
+// Holder is a user or an API key.
+type Holder = access.Holder
+
+// HolderOf names a user or API key of the call's tenant.
+func (c *Call) HolderOf(name string, key bool) Holder {
+	return Holder{Tenant: c.Tenant, Name: name, Key: key}
+}
+
+// Owns reports whether a holder is the calling user, one of that user's API keys, or the key of the request.
+func (s *Service) Owns(c *Call, h Holder) bool {
+	id := &c.Identity
+	switch {
+	case h.Tenant != id.Tenant:
+		return false
+	case !h.Key:
+		return h.Name == id.User && id.Scope == ""
+	case h.Name == id.KeyID:
+		return true
+	}
+	k, err := s.access.Key(h.Tenant, h.Name)
+	return err == nil && k.User == id.User && !id.Less
+}
+
+// RequireOwnerOrRoot refuses callers other than root who do not own a holder.
+func (s *Service) RequireOwnerOrRoot(c *Call, h Holder) error {
+	if s.Owns(c, h) {
+		return nil
+	}
+	return root(c)
+}
+
+// RunAs gives a call the identity and the rights of a function, until the caller calls restore.
+func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
+	if fn.RunAsCaller { // an action may have waited since its caller was checked
+		return func() {}, s.CheckRightsUnchanged(c)
+	}
+	identity, rights := c.Identity, c.Rights
+	scope := access.Scope{Fabric: parentName(c.FabricName), Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String("function " + fn.Name)})}
+	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true}
+	if c.Rights = nil; fn.Roles != nil {
+		if c.Rights, err = s.access.Rights(c.Identity, c.FabricName); err == nil {
+			err = s.states.bindMemberships(c)
+		}
+	}
+	c.Rights = effectiveRights(c, c.Rights)
+	restore = func() { c.Identity, c.Rights = identity, rights }
+	if err != nil {
+		restore()
+		return nil, fmt.Errorf("roles of the function %s: %w", fn.Name, err)
+	}
+	return restore, nil
+}

@@ -1,0 +1,70 @@
+package api
+
+import (
+	"log/slog"
+	"strings"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api/udf"
+	"github.com/selvedge-db/selvedge/compute/action"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+)
+
+// FunctionRunner runs the code of functions.
+type FunctionRunner = program.Runner
+
+// ComputeRuntime is what the functions and pipelines of all fabrics of a location share.
+type ComputeRuntime struct {
+	Runner  FunctionRunner
+	Sender  *requests.Sender
+	Clock   env.Clock
+	Rand    env.Rand
+	Logger  *slog.Logger
+	Actions action.Registry
+	// Pipelines has the *pipelinerunner.Runner of each *fabric.Fabric while it runs, so that verbs can ask for its status.
+	Pipelines sync.Map
+
+	logs  sync.Map // of *trigger.Log, by tenant and fabric
+	close func()
+}
+
+func newComputeRuntime(cfg *Config) *ComputeRuntime {
+	r := &ComputeRuntime{Runner: cfg.Functions, Sender: requests.NewSender(cfg.Networks, cfg.Proxy, cfg.Env.Clock), Clock: cfg.Env.Clock, Rand: cfg.Env.Rand,
+		Logger: cfg.Log, close: func() {}}
+	if r.Runner == nil {
+		pool := sandbox.NewPool(cfg.Env.Clock, quickjs.DefaultLimits())
+		r.Runner, r.close = pool, pool.Close
+	}
+	if r.Logger == nil {
+		r.Logger = slog.New(slog.DiscardHandler)
+	}
+	return r
+}
+
+// Log returns the log and the counters of a fabric's functions and pipelines.
+func (r *ComputeRuntime) Log(tenant, fabric string) *trigger.Log {
+	key := tenant + "/" + fabric
+	log, ok := r.logs.Load(key)
+	if !ok {
+		log, _ = r.logs.LoadOrStore(key, &trigger.Log{})
+	}
+	return log.(*trigger.Log)
+}
+
+// dropLog deletes the log of a dropped fabric.
+func (r *ComputeRuntime) dropLog(tenant, fabric string) { r.logs.Delete(tenant + "/" + fabric) }
+
+// scriptsOf returns the user-defined functions of a query, or nil if it cannot call any.
+func scriptsOf(s *Service, c *Call, text string) query.Scripts {
+	if !strings.Contains(text, "::") {
+		return nil
+	}
+	return udf.NewResolver(udf.Config{Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, Rights: c.Rights, Nested: c.InFunction,
+		Runner: s.Compute.Runner, Log: s.Compute.Log(c.Tenant, c.FabricName), Clock: s.clock})
+}

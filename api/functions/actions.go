@@ -1,0 +1,158 @@
+package functions
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/action"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/internal/tracing"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// checkAction refuses an action in a language that cannot wait.
+func checkAction(d *DeployRequest) error {
+	if d.Action && d.Language == function.WebAssembly {
+		return api.Fail(api.BadParameter, "an action is written in JavaScript or TypeScript: deploy a module in WebAssembly without action")
+	}
+	return nil
+}
+
+// id returns the property id of the call.
+func (h *functionHost) id() string {
+	if h.repeatKey == "" {
+		random := h.service.Compute.Rand
+		h.repeatKey = fmt.Sprint(random.Uint64(), random.Uint64())
+	}
+	return action.ID(h.call.Tenant+"/"+h.call.FabricName, h.function.Name, h.repeatKey)
+}
+
+// beginAction makes h the host of an action, which passes host calls on to the host of each transaction.
+func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]byte) error) (err error) {
+	runtime := h.service.Compute
+	h.action, err = runtime.Actions.Begin(h.ctx, action.Config{Tenant: h.call.Tenant, ID: h.id(), Hosts: h.function.Hosts, Sender: runtime.Sender,
+		Clock: h.service.Compute.Clock, Transact: transact, Wait: h.call.Work().Wait, RecordFetch: recordFetch})
+	return err
+}
+
+// runAction runs an action and logs the call, unless an earlier call with the same key has finished.
+func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (result []byte, err error) {
+	if err := trigger.Provision(h.ctx, h.service.Compute.Clock, h.call.Fabric, h.function); err != nil {
+		return nil, api.AsError(err)
+	}
+	if err := h.beginAction(h.actionTransaction, nil); err != nil {
+		return nil, err
+	}
+	defer h.action.Close()
+	s, c, fn := h.service, h.call, h.function
+	redactor, err := h.redactor() // reading the secrets would fail after the deadline
+	if err != nil {
+		return nil, err
+	}
+	if idempotent.key != "" {
+		_, err := s.RunTx(h.ctx, c, stream.Acks{}, func() (err error) {
+			result, err = idempotent.find(c)
+			return err
+		})
+		if err != nil || result != nil {
+			return result, err
+		}
+	}
+	r, err := Of(s).invoke(h.action.Context(), c, fn, event, h)
+	if err != nil {
+		e := api.AsError(reply.Translate(err, fn.Name))
+		e.Message = redactor.Text(e.Message)
+		e.InDoubt = e.Undecided() // clients must not repeat it without a key
+		err = e
+	} else if keepErr := h.keepResult(idempotent, r.Value); keepErr != nil {
+		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + keepErr.Error()})
+	}
+	s.Compute.Log(c.Tenant, c.FabricName).Record(fn, s.Now(), &r, err)
+	return r.Value, err
+}
+
+// keepResult records that an action has finished, with its result unless that is too large.
+func (h *functionHost) keepResult(idempotent idempotentCall, result []byte) error {
+	if idempotent.key == "" {
+		return nil
+	}
+	var kept *value.Value
+	if content, err := value.Parse(result, value.DefaultLimits); err == nil && len(result) <= maxReplyBytes {
+		kept = &content
+	}
+	_, err := h.service.RunTx(h.ctx, h.call, stream.Acks{}, func() error {
+		if stored, err := idempotent.find(h.call); err != nil || stored != nil { // a repeat at another location has finished first
+			return err
+		}
+		return idempotent.store(h.call, kept, h.service.Now())
+	})
+	return err
+}
+
+// actionTransaction is the action.Transact of a real call.
+func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte) []byte, error) {
+	return Of(h.service).transact(h.ctx, h.call, h.function, stream.Acks{}, func(inner *functionHost) error {
+		inner.invocation, inner.depth, inner.repeatKey, inner.secretSnapshot = h.invocation, h.depth, h.repeatKey, h.secrets()
+		tx := h.call.Tx()
+		if h.depth > 0 {
+			tx.CausedBy(h.depth, tracing.FromContext(h.ctx))
+		}
+		err := do(action.Tx{Ask: inner.Ask, Pending: tx.Pending})
+		h.subject = inner.subject
+		return cmp.Or(inner.conflict, err)
+	})
+}
+
+// try runs code in the transaction of a trial.
+func (h *functionHost) try(code *program.Program, event []byte) (quickjs.Result, error) {
+	f := Of(h.service)
+	if !h.function.Action {
+		return f.run(h.ctx, h.call, code, event, h)
+	}
+	outer := *h
+	outer.secretSnapshot = h.secrets()
+	if err := outer.beginAction(h.trialTransaction, func(arguments []byte) error { return h.recordWrite("fetch", arguments) }); err != nil {
+		return quickjs.Result{}, err
+	}
+	defer outer.action.Close()
+	r, err := f.run(outer.action.Context(), h.call, code, event, &outer)
+	return r, cmp.Or(h.conflict, err)
+}
+
+// trialTransaction is the action.Transact of a trial. It uses a savepoint, so that later transactions see the writes although nothing is committed.
+func (h *functionHost) trialTransaction(do func(action.Tx) error) (func([]byte) []byte, error) {
+	before, savepoint := *h.trial, h.call.Savepoint()
+	defer savepoint.Release()
+	h.requests = 0
+	err := do(action.Tx{Ask: h.Ask, Pending: h.call.Tx().Pending})
+	if err == nil {
+		err = h.call.CheckWrites()
+	}
+	if err != nil {
+		savepoint.Rollback()
+		*h.trial = before
+	}
+	return func(text []byte) []byte { return text }, err
+}
+
+// callAction is runAction for a client, which gets only the errors that it may read.
+func (h *functionHost) callAction(event []byte, idempotent idempotentCall) ([]byte, error) {
+	result, err := h.runAction(event, idempotent)
+	if err == nil || api.AsError(err).Code == api.IdempotencyReused {
+		return result, err
+	}
+	e := api.AsError(reply.Redact(err, h.function.Name, h.call.MayReadWorker(h.function.Name)))
+	if e.Code == api.FunctionFailed {
+		return nil, e.WithHelp("The transactions and requests that the action had finished are not undone. GET /functions/NAME/logs shows what it has logged.")
+	}
+	if e.InDoubt {
+		return nil, e.WithHelp("What the action had finished is not undone. Repeat the call with the same `Idempotency-Key`, so that it runs with the same id.")
+	}
+	return nil, e
+}

@@ -1,0 +1,122 @@
+package functions
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/tracing"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// Call runs a function with an event and returns its result. Both are JSON. A call that is repeated with its idempotency
+// key gets the result of the first one.
+func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte) ([]byte, error) {
+	if c.Strong() {
+		return nil, api.Fail(api.BadParameter, "Selvedge-Consistency: strong; a function reads what is at this location: ask for session, bounded=500ms or stable")
+	}
+	fn, err := function.Find(ctx, c.Fabric, name)
+	if err != nil {
+		return nil, reply.Translate(err, name)
+	}
+	if err := checkEventStream(c, &fn, event); err != nil {
+		return nil, err
+	}
+	return f.call(ctx, c, &fn, invocationBy(c), event)
+}
+
+func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, origin invocation, event []byte) ([]byte, error) {
+	if len(event) > program.MaxEventBytes {
+		return nil, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event))
+	}
+	idempotent := idempotentCallOf(c, fn, event)
+	if fn.Action {
+		if c.Detach != nil { // a closed tab must not stop an action between a payment and its record
+			ctx = c.Detach()
+		}
+		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: origin, repeatKey: idempotent.key}
+		return host.callAction(event, idempotent)
+	}
+	var r quickjs.Result
+	revise, err := f.transact(ctx, c, fn, stream.Acks{}, func(host *functionHost) error {
+		stored, err := idempotent.find(c)
+		if err != nil || stored != nil {
+			r = quickjs.Result{Value: stored}
+			return err
+		}
+		host.invocation, host.repeatKey = origin, idempotent.key
+		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
+			return err
+		}
+		return idempotent.keep(c, r.Value, f.service.Now())
+	})
+	f.service.Compute.Log(c.Tenant, c.FabricName).Record(fn, f.service.Now(), &r, err)
+	if err != nil {
+		return nil, reply.Redact(err, fn.Name, c.MayReadWorker(fn.Name))
+	}
+	return revise(r.Value), nil
+}
+
+// invoke runs a function once, in the transaction that the call has joined.
+func (f Verbs) invoke(ctx context.Context, c *api.Call, fn *Deployment, event []byte, host *functionHost) (quickjs.Result, error) {
+	code := program.New(c.Tenant, c.FabricName, fn, func(ctx context.Context) (function.Code, error) { return fn.Code(ctx, c.Fabric) })
+	span := tracing.FromContext(ctx).Child(tracing.Internal, "function", fn.Name)
+	r, err := f.run(ctx, c, &code, event, host)
+	if span != nil && err != nil {
+		errcode.EndSpan(span, reply.Translate(err, fn.Name))
+	} else {
+		span.End("")
+	}
+	return r, err
+}
+
+// run runs code once, in the transaction that the call has joined.
+func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, event []byte, host *functionHost) (quickjs.Result, error) {
+	if err := host.checkCaller(); err != nil {
+		return quickjs.Result{}, err
+	}
+	start := c.Work().Now()
+	host.took = 0
+	c.InFunction = true
+	defer func() { c.InFunction = false }()
+	r, err := code.Run(ctx, f.service.Compute.Runner, event, host)
+	c.Work().Exclude(c.Work().Now() - start - host.took - r.Time) // the rest of the time was spent waiting
+	if host.action != nil {
+		err = host.action.Finish(err)
+	}
+	if len(r.Logs) > 0 || err != nil {
+		redactor, redactorErr := host.redactor()
+		if redactorErr != nil {
+			return quickjs.Result{}, redactorErr
+		}
+		err = redactResult(redactor, &r, err)
+	}
+	if host.conflict != nil { // the function may have caught it
+		return r, host.conflict
+	}
+	return r, err
+}
+
+// transact runs do in a transaction, with the rights of a function.
+func (f Verbs) transact(ctx context.Context, c *api.Call, fn *Deployment, acks stream.Acks, do func(*functionHost) error) (revise func([]byte) []byte, err error) {
+	if err := trigger.Provision(ctx, f.service.Compute.Clock, c.Fabric, fn); err != nil {
+		return nil, api.AsError(err)
+	}
+	restore, err := f.service.RunAs(c, fn)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	defer restore()
+	revise, err = runFunctionTx(ctx, f.service, c, acks, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
+	if err == nil {
+		return revise, nil
+	}
+	e := api.AsError(reply.Translate(c.RedactError(err), fn.Name))
+	e.Index = -1
+	return nil, e
+}

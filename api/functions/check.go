@@ -1,0 +1,136 @@
+package functions
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/schedule"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Normalize returns the version that a user would get from Deploy. It runs no code, and does not ask whether the roles, the
+// secrets and the stream exist.
+func (d DeployRequest) Normalize(c *api.Call, user string) (Deployment, error) {
+	if err := d.checkOptions(c); err != nil {
+		return Deployment{}, err
+	}
+	return d.version(user), nil
+}
+
+// CheckCode makes the checks of Normalize, and compiles and loads the code. It changes nothing.
+func (f Verbs) CheckCode(ctx context.Context, c *api.Call, d DeployRequest) error {
+	if err := cmp.Or(c.RequireAdmin(), d.checkOptions(c)); err != nil {
+		return err
+	}
+	fn := d.version(c.Identity.User)
+	_, _, err := f.load(ctx, c, &fn, &d)
+	return err
+}
+
+// check validates a deployment and the objects that it refers to, and fills in its defaults.
+func (f Verbs) check(ctx context.Context, c *api.Call, d *DeployRequest) error {
+	if err := d.checkOptions(c); err != nil {
+		return err
+	}
+	for _, role := range slices.Concat(d.Roles, d.Tickets) {
+		if _, err := f.service.Access().Role(c.Tenant, c.FabricName, role); err != nil {
+			return api.AsError(err)
+		}
+	}
+	return cmp.Or(f.checkStream(c, d), trigger.CheckStreams(c.Fabric, d.Name), CheckSecrets(ctx, c, d.Secrets))
+}
+
+// checkOptions validates the parts of a deployment that need no other object to exist, and fills in its defaults.
+func (d *DeployRequest) checkOptions(c *api.Call) error {
+	if err := api.CheckName("function", d.Name, false); err != nil {
+		return err
+	}
+	if len(d.Name) > maxFunctionName {
+		return api.Fail(api.BadName, "the name of a function has at most %d bytes, not %d", maxFunctionName, len(d.Name))
+	}
+	if err := checkLanguage(d); err != nil {
+		return err
+	}
+	if err := program.CheckSource(d.Language, d.Source, d.SourceMap); err != nil {
+		return err
+	}
+	if d.Attempts == 0 {
+		d.Attempts = defaultAttempts
+	}
+	if d.Attempts < 1 || d.Attempts > maxFunctionAttempts {
+		return api.Fail(api.BadParameter, "attempts is %d, want 1 to %d", d.Attempts, maxFunctionAttempts)
+	}
+	return cmp.Or(
+		checkAction(d),
+		d.checkRights(),
+		checkHosts(c, d),
+		d.checkLimits(),
+		checkSchedule(c, d),
+	)
+}
+
+// checkLanguage validates and normalizes the language of a deployment, and decodes a module.
+func checkLanguage(d *DeployRequest) (err error) {
+	switch d.Language {
+	case "js":
+		d.Language = ""
+	case function.WebAssembly:
+		d.Source, err = program.DecodeModule(d.Source)
+	case "", function.TypeScript:
+	default:
+		return api.Fail(api.BadParameter, "language is %s: want js for JavaScript, ts for TypeScript, or wasm for WebAssembly", errcode.Quote(d.Language))
+	}
+	return err
+}
+
+// checkStream refuses streams that a function cannot handle.
+func (f Verbs) checkStream(c *api.Call, d *DeployRequest) error {
+	faults := d.Name + trigger.FaultsSuffix
+	if coll, ok := c.Fabric.Collection(faults); ok && coll.Stream == nil || faults == d.Stream {
+		return api.Fail(api.BadParameter, "messages that the function cannot handle go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(faults))
+	}
+	if d.Stream != "" && d.Schedule == "" && !api.StreamsOf(f.service).Exists(c, d.Stream) {
+		if publisher, changes := rows.PublisherOf(d.Stream); changes && c.CheckExists(publisher) == nil {
+			return api.Fail(api.BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", errcode.Quote(publisher), publisher)
+		}
+		if c.CheckExists(d.Stream) == nil {
+			return api.Fail(api.CollectionNotFound, "there is no stream %s, but a collection: its changes are the stream %s", errcode.Quote(d.Stream), errcode.Quote(d.Stream+":events"))
+		}
+		return api.Fail(api.CollectionNotFound, "there is no stream %s", errcode.Quote(d.Stream))
+	}
+	return nil
+}
+
+func (d *DeployRequest) checkLimits() error {
+	limits := ratelimit.Limits(d.Limits)
+	if limits != (ratelimit.Limits{}) && !d.Public {
+		return api.Fail(api.BadParameter, "limits apply to the public address of a function: set public, or limit its callers with PUT /subject-limits")
+	}
+	return limits.Check()
+}
+
+// checkSchedule validates a schedule, and sets the function's trigger to the
+// stream that receives the schedule's ticks.
+func checkSchedule(c *api.Call, d *DeployRequest) error {
+	if d.Schedule == "" {
+		return nil
+	}
+	if d.Stream != "" && d.Stream != d.Name+trigger.ScheduleSuffix {
+		return api.Fail(api.BadParameter, "a function has a stream or a schedule, not both: deploy another one for the schedule")
+	}
+	if _, err := schedule.Parse(d.Schedule); err != nil {
+		return api.Fail(api.BadParameter, "%v", err)
+	}
+	d.Stream = d.Name + trigger.ScheduleSuffix
+	if coll, ok := c.Fabric.Collection(d.Stream); ok && (coll.Stream == nil || coll.Local) {
+		return api.Fail(api.BadParameter, "the times of the function go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(d.Stream))
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package functions
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// RunnerEnv returns the dependencies of the runners of functions and pipelines
+// in one fabric.
+func RunnerEnv(s *api.Service, tenant, name string, f *fabric.Fabric, streams *partition.Coordinator) compute.Env {
+	return compute.Env{Fabric: f, Tenant: tenant, Name: name, Location: s.Local().Name, DB: &database{s.ForRunners(tenant, name, f), s}, Streams: streams,
+		HTTP: s.Compute.Sender, Sandbox: s.Compute.Runner, Deliveries: &s.Compute.Log(tenant, name).Deliveries,
+		Traffic: &s.Compute.Log(tenant, name).PipelineTraffic, CheckGrowth: func() error { return s.CheckGrowth(tenant) },
+		Clock: s.Compute.Clock, Rand: s.Compute.Rand, Log: s.Compute.Logger.With("fabric", name), Tracer: s.Tracer}
+}
+
+// CallEnv is RunnerEnv for a verb, which can declare subscriptions but consumes none.
+func CallEnv(s *api.Service, c *api.Call) compute.Env {
+	return RunnerEnv(s, c.Tenant, c.FabricName, c.Fabric, nil)
+}
+
+// database implements compute.Database. It adds transactions, in which functions can run, to the verbs of background work.
+type database struct {
+	*api.Background
+	service *api.Service
+}
+
+func (d *database) Transact(ctx context.Context, options compute.TxOptions, do func(context.Context, compute.Tx) error) error {
+	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
+		tx := &runnerTx{service: d.service, call: c, batched: len(options.Acks) > 1}
+		if options.As == nil {
+			_, err := d.service.RunTx(ctx, c, acks, func() error { return do(ctx, tx) })
+			return err
+		}
+		_, err := Of(d.service).transact(ctx, c, options.As, acks, func(host *functionHost) error {
+			tx.host = host
+			return do(ctx, tx)
+		})
+		return err
+	})
+}
+
+func (d *database) CallAction(ctx context.Context, options compute.TxOptions, call compute.Invocation) error {
+	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
+		host := &functionHost{ctx: ctx, service: d.service, call: c, function: options.As, invocation: invocation{trigger: call.Trigger, subject: call.Subject}, depth: call.Depth, repeatKey: call.Message}
+		_, err := host.runAction(call.Event, idempotentCall{})
+		if err == nil && acks.Len() > 0 {
+			_, err = d.service.RunTx(ctx, c, acks, func() error { return nil })
+		}
+		return err
+	})
+}
+
+func (d *database) Forward(ctx context.Context, m *stream.LeasedMessage, to string, messages []consumer.Message) error {
+	return d.Transact(ctx, compute.TxOptions{Acks: []stream.LeasedMessage{*m}}, func(ctx context.Context, tx compute.Tx) error {
+		if len(messages) == 0 {
+			return nil
+		}
+		return tx.Publish(ctx, to, messages)
+	})
+}
+
+// runnerTx implements compute.Tx for the transaction that a call has joined.
+type runnerTx struct {
+	service *api.Service
+	call    *api.Call
+	host    *functionHost // nil unless the transaction runs as a function
+	batched bool          // the transaction acknowledges several messages
+}
+
+func (t *runnerTx) Storage() *fabric.Tx { return t.call.Tx() }
+
+func (t *runnerTx) Publish(ctx context.Context, stream string, messages []consumer.Message) error {
+	_, err := api.StreamsOf(t.service).Publish(ctx, t.call, stream, api.RunnerMessages(messages))
+	return err
+}
+
+func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Value) (result []byte, more bool, err error) {
+	b, err := t.service.RunSinkQuery(ctx, t.call, name, &api.QueryRequest{Bind: bind, BatchSize: pipeline.MaxMappedEvents, TTL: api.QueryTTL})
+	return b.Rows, b.More, err
+}
+
+// CallFunction does not log a failure in a batch, because the consumer runs that message again alone.
+func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) error {
+	fn := t.host.function
+	t.host.depth, t.host.invocation, t.host.repeatKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject}, call.Message
+	r, err := Of(t.service).invoke(ctx, t.call, fn, call.Event, t.host)
+	if err == nil {
+		t.service.Compute.Log(t.call.Tenant, t.call.FabricName).Record(fn, t.service.Now(), &r, nil)
+	} else if !t.batched {
+		t.service.Compute.Log(t.call.Tenant, t.call.FabricName).Record(fn, t.service.Now(), &r, reply.Translate(err, fn.Name))
+	}
+	return err
+}

@@ -1,0 +1,75 @@
+package functions
+
+import (
+	"context"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/udf"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/errcode"
+)
+
+// ForQueries is a user-defined function that only queries can call. AQL clients
+// register such functions.
+type ForQueries = function.ForQueries
+
+// maxQueryFunctionName limits the name of a function for queries, including its
+// namespaces.
+const maxQueryFunctionName = 200
+
+// Register stores a function for queries. created reports that there was none of this name.
+func (f Verbs) Register(ctx context.Context, c *api.Call, fn *ForQueries) (created bool, err error) {
+	if err := c.RequireAdmin(); err != nil {
+		return false, err
+	}
+	parts := strings.Split(fn.Name, "::")
+	if len(parts) < 2 || len(fn.Name) > maxQueryFunctionName {
+		return false, api.Fail(api.BadName, "%s: a function for queries has a name with a space in front, as in shop::price, of up to %d bytes", errcode.Quote(fn.Name), maxQueryFunctionName)
+	}
+	for _, part := range parts {
+		if err := api.CheckName("part of the name of a function", part, true); err != nil {
+			return false, err
+		}
+	}
+	if len(fn.Code) == 0 || len(fn.Code) > function.SourceBytes {
+		return false, api.Fail(api.BadParameter, "the code has %d bytes: want 1 to %d", len(fn.Code), function.SourceBytes)
+	}
+	_, p := udf.Program(c.Tenant, c.FabricName, fn)
+	if _, err := p.Run(ctx, f.service.Compute.Runner, nil, loadOnlyHost{}); err != nil {
+		return false, invalidFunction(err, fn.Name)
+	}
+	created, seen, err := function.RegisterForQueries(ctx, c.Fabric, fn)
+	if err != nil {
+		return false, reply.Translate(err, fn.Name)
+	}
+	c.Observe(seen)
+	return created, nil
+}
+
+// Unregister removes a function for queries, or with group all of a namespace, and returns their number.
+func (f Verbs) Unregister(ctx context.Context, c *api.Call, name string, group bool) (int, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return 0, err
+	}
+	n, seen, err := function.DropForQueries(ctx, c.Fabric, name, group)
+	if err != nil {
+		return 0, reply.Translate(err, name)
+	}
+	c.Observe(seen)
+	return n, nil
+}
+
+// Registered lists the functions for queries of a namespace, or all if that is empty, by name. Callers who do not administer the fabric see none.
+func (f Verbs) Registered(c *api.Call, namespace string) ([]ForQueries, error) {
+	if c.RequireAdmin() != nil {
+		return nil, nil
+	}
+	list, err := function.ListForQueries(c.Fabric, namespace)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	c.Observe(c.Fabric.Seen())
+	return list, nil
+}

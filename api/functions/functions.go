@@ -1,0 +1,249 @@
+// Package functions has the verbs of functions and their secrets, and the host that answers what their code asks of the database.
+// Transactions in JavaScript and migrations use the same host. It calls the verbs of package api, so code meets the same rights and limits
+// as a client. Package trigger runs functions in the background.
+package functions
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/enduser"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/compute/schedule"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// Verbs has the verbs of functions: code in JavaScript that is stored in a fabric, and runs at its locations.
+type Verbs struct{ service *api.Service }
+
+// Of returns the verbs of functions of a location.
+func Of(s *api.Service) Verbs { return Verbs{s} }
+
+// Deployment is a version of a function.
+type Deployment = function.Function
+
+// Run runs the triggers of one fabric until the context ends.
+func (f Verbs) Run(ctx context.Context, env compute.Env) {
+	trigger.Run(ctx, env, f.service.Compute.Log(env.Tenant, env.Name))
+}
+
+// DeployRequest is a function to be deployed. The caller needs the right admin of the fabric, and so may give the function any rights in
+// it: those of the roles, or all when Roles is nil.
+type DeployRequest struct {
+	Name, Source string
+	Language     string // of the source: js, ts for TypeScript, or wasm for a module in base64; empty for js
+	Roles        []string
+	Stream       string   // the stream that triggers it; empty for none
+	Attempts     int      // attempts per message; 0 for the default
+	Schedule     string   // in the syntax of package schedule; empty for none
+	Hosts        []string // the hosts to which it may send requests
+	Secrets      []string // the secrets that it may read
+	Public       bool     // it answers requests without credentials
+	Strict       bool     // unsupported locale options and unhandled rejections fail the call
+	Action       bool     // it is not one transaction
+	RunAsCaller  bool     // it has the rights of its caller
+	Tickets      []string // the roles for which it may issue tickets
+	Limits       function.Limits
+	SourceMap    string // of a bundle
+}
+
+// version returns the version that a checked request deploys for a user.
+func (d *DeployRequest) version(user string) Deployment {
+	fn := Deployment{Name: d.Name, User: user, Roles: d.Roles, Stream: d.Stream, Schedule: d.Schedule, Hosts: d.Hosts, Secrets: d.Secrets, Language: d.Language, Public: d.Public,
+		Strict: d.Strict, Action: d.Action, RunAsCaller: d.RunAsCaller, Tickets: d.Tickets, Limits: d.Limits, MapDigest: function.DigestMap(d.SourceMap)}
+	if d.Stream != "" {
+		fn.Attempts = d.Attempts
+	}
+	fn.Version = fn.VersionID(d.Source)
+	return fn
+}
+
+const (
+	defaultAttempts     = 5
+	maxFunctionAttempts = 100
+	maxFunctionName     = 45 // keeps the names of its subscription and fault stream within 64 bytes
+)
+
+// Deploy stores a version of a function and uses it from then on. Code that cannot be loaded is refused.
+func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deployment, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return Deployment{}, err
+	}
+	if err := f.check(ctx, c, &d); err != nil {
+		return Deployment{}, err
+	}
+	fn := d.version(c.Identity.User)
+	code, _, err := f.load(ctx, c, &fn, &d)
+	if err == nil && fn.NeedsApplications() {
+		err = errcode.OrNil(c.Fabric.Require(ctx, feature.Applications))
+	}
+	if err != nil {
+		return fn, err
+	}
+	if err := prepareFunction(ctx, c, &d); err != nil {
+		return fn, err
+	}
+	fn.Deployed = f.service.Now()
+	seen, err := function.Deploy(ctx, c.Fabric, &fn, &code)
+	if err != nil {
+		return fn, reply.Translate(err, d.Name)
+	}
+	c.Observe(seen)
+	return fn, f.subscribe(ctx, c, &fn)
+}
+
+// subscribe declares the subscriptions of a function, so that it gets all messages that are published from now on.
+func (f Verbs) subscribe(ctx context.Context, c *api.Call, fn *Deployment) error {
+	return trigger.Declare(ctx, CallEnv(f.service, c), fn)
+}
+
+// prepareFunction creates the streams and collections that the function needs. It fails while a location runs a version without the features they use.
+func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
+	if schedule.IsExtended(d.Schedule) {
+		if err := c.Fabric.Require(ctx, feature.TimeZones); err != nil {
+			return api.AsError(err)
+		}
+	}
+	if len(d.Tickets) > 0 {
+		if err := enduser.PrepareRevocations(ctx, c.Fabric); err != nil {
+			return api.AsError(err)
+		}
+	}
+	var ownStreams []string
+	if d.Schedule != "" {
+		ownStreams = append(ownStreams, d.Stream)
+		if err := reserved.Ensure(ctx, c.Fabric, reserved.Schedules); err != nil {
+			return api.AsError(err)
+		}
+	}
+	if len(d.Hosts) > 0 {
+		ownStreams = append(ownStreams, d.Name+trigger.RequestsSuffix)
+	}
+	timers := usesTimers(d)
+	if timers {
+		ownStreams = append(ownStreams, d.Name+trigger.TimersSuffix)
+	}
+	if len(d.Secrets) > 0 || timers || d.Language == function.WebAssembly {
+		if err := c.Fabric.Require(ctx, feature.Functions); err != nil {
+			return api.AsError(err)
+		}
+	}
+	if timers {
+		if err := function.MakeTimers(ctx, c.Fabric); err != nil {
+			return api.AsError(err)
+		}
+	}
+	for _, name := range ownStreams {
+		err := stream.Ensure(ctx, c.Fabric, name, false)
+		if err == nil && name != d.Name+trigger.ScheduleSuffix {
+			err = stream.AddSources(ctx, c.Fabric, name, trigger.Sources(d.Name)...)
+		}
+		if err != nil {
+			return api.AsError(err)
+		}
+	}
+	if coll, ok := c.Fabric.Collection(d.Stream); len(ownStreams) > 0 || ok && !coll.Local {
+		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.Slices))
+	}
+	return nil
+}
+
+// load compiles and loads a deployment. Code that cannot be loaded is refused.
+func (f Verbs) load(ctx context.Context, c *api.Call, fn *Deployment, d *DeployRequest) (code function.Code, p program.Program, err error) {
+	if code, err = program.Compile(ctx, f.service.Compute.Runner, c.Tenant, fn, d.Source); err != nil {
+		return code, p, invalidFunction(err, d.Name)
+	}
+	code.SourceMap = d.SourceMap
+	p = program.New(c.Tenant, c.FabricName, fn, func(context.Context) (function.Code, error) { return code, nil })
+	if _, err = p.Run(ctx, f.service.Compute.Runner, nil, loadOnlyHost{}); err != nil {
+		err = invalidFunction(err, d.Name)
+	}
+	return code, p, err
+}
+
+// loadOnlyHost is the host of a module that is loaded and not called.
+type loadOnlyHost struct{}
+
+func (loadOnlyHost) Ask(string, []byte) []byte { return nil }
+func (loadOnlyHost) Alive()                    {}
+
+// List returns the functions of the fabric that the caller may read, by name.
+func (f Verbs) List(_ context.Context, c *api.Call) ([]Deployment, error) {
+	all, err := function.All(c.Fabric)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	c.Observe(c.Fabric.Seen())
+	return slices.DeleteFunc(all, func(fn Deployment) bool { return !c.MayReadWorker(fn.Name) }), nil
+}
+
+// Get returns a version of a function with its code, and the list of its versions. The default is the version in use.
+func (f Verbs) Get(ctx context.Context, c *api.Call, name, version string) (found Deployment, code function.Code, versions []Deployment, err error) {
+	if version == "" {
+		found, err = function.Find(ctx, c.Fabric, name)
+	} else {
+		found, err = function.Version(ctx, c.Fabric, name, version)
+	}
+	if err == nil {
+		code, err = found.Code(ctx, c.Fabric)
+		if found.Language == function.WebAssembly {
+			code.Source = "" // the deployer has the module
+		}
+	}
+	if err == nil {
+		versions, err = function.History(c.Fabric, name)
+	}
+	if err != nil {
+		return found, function.Code{}, nil, reply.Translate(err, name)
+	}
+	c.Observe(c.Fabric.Seen())
+	return found, code, versions, nil
+}
+
+// RollBack rolls a function back to a version. The default is the one before the version in use.
+func (f Verbs) RollBack(ctx context.Context, c *api.Call, name, version string) (Deployment, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return Deployment{}, err
+	}
+	found, seen, err := function.RollBack(ctx, c.Fabric, name, version, f.service.Now())
+	if errors.Is(err, function.ErrVersion) && version != "" {
+		return found, reply.VersionNotFound("%s has no version %s", errcode.Quote(name), errcode.Quote(version))
+	}
+	if err != nil {
+		return found, reply.Translate(err, name)
+	}
+	c.Observe(seen)
+	return found, f.subscribe(ctx, c, &found)
+}
+
+// Drop removes a function with its versions.
+func (f Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
+	if err := c.RequireAdmin(); err != nil {
+		return err
+	}
+	seen, err := function.Drop(ctx, c.Fabric, name)
+	if err != nil {
+		return reply.Translate(err, name)
+	}
+	c.Observe(seen)
+	return nil
+}
+
+// invalidFunction is the error of code that cannot be loaded.
+func invalidFunction(err error, name string) error {
+	var thrown *quickjs.Error
+	if errors.As(err, &thrown) && thrown.Reason != quickjs.Canceled {
+		return api.Fail(api.FunctionInvalid, "%s", thrown.Error())
+	}
+	return reply.Translate(err, name)
+}

@@ -1,0 +1,222 @@
+package functions
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/action"
+	"github.com/selvedge-db/selvedge/compute/binding"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// functionHost implements the methods that a function calls, in the transaction that its call has joined.
+type functionHost struct {
+	invocation
+	ctx      context.Context
+	service  *api.Service
+	call     *api.Call
+	function *Deployment
+	requests int
+	conflict error         // the transaction has lost a race, and is run again
+	took     time.Duration // time spent in the methods that the function called
+	depth    int           // the depth of the messages that it publishes (consumer.Depth); 0 for a call
+	trial    *Trial        // records the writes of a trial; nil for a real call
+
+	action         *action.Call // answers the host calls of an action; nil in a transaction
+	repeatKey      string       // equal for repeats of a call; empty if they cannot be recognized
+	secretSnapshot *function.SecretSnapshot
+	exports        *export.Queue // nil until a call in a region publishes to a global stream
+}
+
+// Alive implements quickjs.Host.
+func (h *functionHost) Alive() {}
+
+const (
+	maxAnswerBytes  = 8 << 20 // of the result of one method
+	maxFunctionRows = 100_000 // of one query
+)
+
+// Ask implements quickjs.Host.
+func (h *functionHost) Ask(method string, arguments []byte) []byte {
+	start := h.call.Work().Now()
+	defer func() { h.took += h.call.Work().Now() - start }()
+	if h.action != nil {
+		return h.action.Ask(method, arguments)
+	}
+	list, err := value.Parse(arguments, value.Limits{Bytes: len(arguments)})
+	if err == nil {
+		var answer []byte
+		if answer, err = h.do(method, list.Items()); err == nil && h.trial != nil {
+			err = h.recordWrite(method, arguments)
+		} else if err == nil {
+			h.service.Compute.Log(h.call.Tenant, h.call.FabricName).CountHostCall(h.function, method, list.Items())
+		}
+		if err == nil && len(answer) <= maxAnswerBytes {
+			return answer
+		}
+		if err == nil {
+			err = api.Fail(api.ResourceLimit, "a function gets at most %d bytes at once, not %d: read less, or let a query compute more", maxAnswerBytes, len(answer))
+		}
+	}
+	e := api.AsError(err)
+	if e.Code == api.WriteConflict {
+		h.conflict = e
+	}
+	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num, MovedTo: e.MovedTo}).Answer()
+}
+
+func (h *functionHost) do(method string, args []value.Value) ([]byte, error) {
+	if method == binding.ID {
+		return value.AppendQuoted(nil, h.id()), nil
+	}
+	if binding.IsProperty(method) {
+		return h.property(method)
+	}
+	m := binding.Find(method)
+	if m == nil || len(args) < len(m.Params) {
+		return nil, api.Fail(api.BadParameter, "functions have no %s with %d arguments", errcode.Quote(method), len(args))
+	}
+	for i, p := range m.Params {
+		if k := args[i].Kind(); p.Kind != value.KindNull && k != p.Kind {
+			return nil, api.Fail(api.BadParameter, "%s: %s is %s, want %s", m.Call(), p.Name, k, p.Kind)
+		}
+	}
+	if err := h.checkScope(method, args); err != nil {
+		return nil, err
+	}
+	switch method {
+	case "get":
+		return h.get(args[0].Str(), args[1].Str())
+	case "query":
+		return h.query(args[0].Str(), args[1])
+	case "publish":
+		return nil, h.publish(args[0].Str(), args[1], args[2])
+	case "request":
+		return nil, h.request(args[0].Str(), args[1])
+	case "insert", "upsert":
+		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Document: args[1]})
+	case "remove":
+		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str()})
+	case "update", "replace":
+		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str(), Document: args[2]})
+	case "secrets.get", "secrets.sign":
+		return h.secret(args)
+	case "tickets.issue", "tickets.revoke":
+		return h.ticket(method, args)
+	}
+	if name, ok := strings.CutPrefix(method, "timers."); ok {
+		return h.timer(name, args)
+	}
+	return h.keyValue(strings.TrimPrefix(method, "kv."), args)
+}
+
+// keyValue implements the methods of kv.
+func (h *functionHost) keyValue(method string, args []value.Value) ([]byte, error) {
+	collection, key := args[0].Str(), args[1].Str()
+	switch method {
+	case "get":
+		c := h.call
+		if global, _ := scope.Locate(c.Fabric, collection); global { // checkScope has reported the error
+			c = h.service.Scopes.Parent(c)
+		}
+		doc, err := h.service.KVGet(h.ctx, c, collection, key)
+		if err != nil {
+			return []byte("null"), errcode.Ignore(err, api.KeyNotFound)
+		}
+		content, err := doc.Value()
+		stored, _ := content.Get("value")
+		return value.AppendJSON(nil, stored), err
+	case "remove":
+		_, err := h.write(api.Operation{Kind: "kvdelete", Collection: collection, Key: key})
+		return value.AppendJSON(nil, value.Bool(err == nil)), errcode.Ignore(err, api.KeyNotFound)
+	}
+	pair := value.Object(value.Member{Name: "value", Value: args[2]})
+	for _, o := range args[3].Members() {
+		seconds, isInteger := o.Value.Int64()
+		if o.Name != "ttl" || !isInteger || seconds <= 0 || seconds > maxTTLSeconds {
+			return nil, api.Fail(api.BadParameter, "kv.set: the option %s: want ttl, in seconds", errcode.Quote(o.Name))
+		}
+		pair = pair.With("expireAt", value.Int(h.service.Now()/1000+seconds))
+	}
+	_, err := h.write(api.Operation{Kind: "kvset", Collection: collection, Key: key, Document: pair})
+	return nil, err
+}
+
+// maxTTLSeconds is a hundred years.
+const maxTTLSeconds = 100 * 365 * 24 * 3600
+
+func (h *functionHost) get(collection, key string) ([]byte, error) {
+	doc, err := h.service.Read(h.ctx, h.call, collection, key)
+	if err != nil {
+		if e := api.AsError(err); e.Code == api.DocumentNotFound {
+			return []byte("null"), nil
+		}
+		return nil, err
+	}
+	return doc.AppendServed(nil), nil
+}
+
+func (h *functionHost) query(text string, bind value.Value) ([]byte, error) {
+	b, err := h.atomicQuery(&api.QueryRequest{Text: text, Bind: bind, BatchSize: maxFunctionRows})
+	if err != nil {
+		return nil, err
+	}
+	if b.More {
+		return nil, api.Fail(api.ResourceLimit, "a query of a function gives at most %d rows and %d bytes: select fewer, or let the query compute more", maxFunctionRows, h.service.Limits().Cursors.BatchBytes)
+	}
+	return append(append(append(make([]byte, 0, len(b.Rows)+2), '['), b.Rows...), ']'), nil
+}
+
+func (h *functionHost) write(o api.Operation) ([]byte, error) {
+	if err := h.call.CheckStorage(); err != nil && o.Kind != "remove" && o.Kind != "kvdelete" {
+		return nil, err
+	}
+	o.Options = api.DefaultWriteOptions()
+	results, err := h.service.Batch(h.ctx, h.call, []api.Operation{o}, api.SyncDefault)
+	if err != nil {
+		e := api.AsError(err)
+		e.Index = -1
+		return nil, e
+	}
+	h.noteSubject(results[0].Key)
+	return value.AppendJSON(nil, value.Object(value.Member{Name: "_id", Value: value.String(results[0].Collection + "/" + results[0].Key)},
+		value.Member{Name: "_key", Value: value.String(results[0].Key)})), nil
+}
+
+// publish publishes a value. The options are key, properties, eventTime and due.
+func (h *functionHost) publish(stream string, content, options value.Value) error {
+	if err := h.call.CheckStorage(); err != nil {
+		return err
+	}
+	m := api.StreamMessage{Payload: value.AppendJSON(nil, content), JSON: true}
+	for _, o := range options.Members() {
+		valid := false
+		switch o.Name {
+		case "key":
+			m.Key, valid = o.Value.Str(), o.Value.Kind() == value.KindString
+		case "properties":
+			m.Properties, valid = o.Value, true
+		case "eventTime":
+			m.EventTime, valid = o.Value.Int64()
+		case "due":
+			m.Due, valid = o.Value.Int64()
+		}
+		if !valid {
+			return api.Fail(api.BadParameter, "db.publish: the option %s: want key (a text), properties (an object of texts), eventTime or due (Unix milliseconds)", errcode.Quote(o.Name))
+		}
+	}
+	m.Properties = consumer.WithDepth(m.Properties, h.depth)
+	if global, _ := scope.Locate(h.call.Fabric, stream); global { // checkScope has reported the error
+		return h.export(stream, m)
+	}
+	_, err := api.StreamsOf(h.service).Publish(h.ctx, h.call, stream, []api.StreamMessage{m})
+	return err
+}

@@ -1,0 +1,92 @@
+package functions
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// idempotentCall identifies the stored result of a call with an idempotency key. The transaction of the call writes that result, so a repeat
+// after a lost reply has no effect. The key is empty for calls without one.
+type idempotentCall struct{ key, event string }
+
+// maxReplyBytes limits a stored result.
+const maxReplyBytes = 256 << 10
+
+func idempotentCallOf(c *api.Call, fn *Deployment, event []byte) idempotentCall {
+	if c.Idempotency == "" {
+		return idempotentCall{}
+	}
+	hash := func(text string) string {
+		sum := sha256.Sum256([]byte(text))
+		return hex.EncodeToString(sum[:16])
+	}
+	key, call := c.Idempotency, fn.Name+" "+string(event)
+	if c.Identity.User == access.EndUser {
+		// A renewed token may have other claims. Its repeat must not take effect again, or get a result that was made for the earlier rights.
+		bearer := c.Identity.Bearer()
+		key, call = strconv.Quote(c.Identity.Name())+strings.TrimPrefix(key, bearer), bearer+" "+call
+	}
+	return idempotentCall{key: hash(key), event: hash(call)}
+}
+
+// find returns the result of the first call, or nil if this is the first.
+func (r idempotentCall) find(c *api.Call) ([]byte, error) {
+	if r.key == "" {
+		return nil, nil
+	}
+	doc, found, err := c.Tx().View().Get(function.Replies, r.key)
+	if err != nil || !found {
+		return nil, err
+	}
+	content, err := doc.Value()
+	if err != nil {
+		return nil, err
+	}
+	if eventHash, _ := content.Get("event"); eventHash.Str() != r.event {
+		return nil, api.Fail(api.IdempotencyReused, "the first call with this key was of another function or action, or had another event or other params, or its caller had other roles or attributes")
+	}
+	result, kept := content.Get("result")
+	if !kept {
+		return nil, api.Fail(api.IdempotencyReused, "the transaction with this key is committed, but its result had more than %d bytes and was not kept, or went with an erasure: read the data instead", maxReplyBytes)
+	}
+	return value.AppendJSON([]byte{}, result), nil
+}
+
+// keep adds the result to the transaction.
+func (r idempotentCall) keep(c *api.Call, result []byte, nowMs int64) error {
+	if r.key == "" {
+		return nil
+	}
+	if len(result) > maxReplyBytes {
+		return api.Fail(api.FunctionFailed, "the result has %d bytes: in a call with an Idempotency-Key, which keeps it, at most %d are possible", len(result), maxReplyBytes)
+	}
+	content, err := value.Parse(result, value.DefaultLimits)
+	if err != nil {
+		return api.Fail(api.FunctionFailed, "the result cannot be kept for a repeated call: %v", err)
+	}
+	return r.store(c, &content, nowMs)
+}
+
+// store records the call in the transaction. result is nil when it is too large to keep.
+func (r idempotentCall) store(c *api.Call, result *value.Value, nowMs int64) error {
+	if r.key == "" {
+		return nil
+	}
+	doc := value.Object(value.Member{Name: "event", Value: value.String(r.event)}, value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})
+	if result != nil {
+		doc = doc.With("result", *result)
+	}
+	_, err := c.Tx().Write(fabric.NewWrite(fabric.Insert, function.Replies, r.key, doc))
+	if fabric.CodeOf(err) == fabric.KeyExists { // the earlier result has expired, and is about to be removed
+		return api.Fail(api.WriteConflict, "the call with this idempotency key has just expired")
+	}
+	return err
+}

@@ -1,0 +1,60 @@
+package functions
+
+import (
+	"bytes"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/binding"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// invocation says why a function runs and for whom. Nothing in it comes from the event.
+type invocation struct {
+	trigger value.Value
+	subject string           // in a region, the data subject of the message or of the first key that the call names
+	caller  *access.Identity // nil unless a credential has called the function
+	// revokedCaller says that the call has revoked its own caller. The transactions of an action share it.
+	revokedCaller *bool
+}
+
+// invocationBy returns the invocation of an authenticated call. It copies the identity, because the call switches to that of the function.
+func invocationBy(c *api.Call) invocation {
+	caller := c.Identity
+	return invocation{trigger: trigger.Description("call"), caller: &caller, revokedCaller: new(bool)}
+}
+
+// property returns the value of trigger or caller.
+func (h *functionHost) property(name string) ([]byte, error) {
+	if name == binding.Trigger {
+		return value.AppendJSON(nil, h.trigger), nil
+	}
+	if h.caller == nil {
+		return []byte("null"), nil
+	}
+	names, attributes, err := h.service.Access().Profile(*h.caller, h.call.FabricName)
+	if err != nil {
+		return nil, err
+	}
+	roles := make([]value.Value, len(names))
+	for i, role := range names {
+		roles[i] = value.String(role)
+	}
+	return value.AppendJSON(nil, value.Object(value.Member{Name: "user", Value: value.String(h.caller.Name())},
+		value.Member{Name: "roles", Value: value.Array(roles...)}, value.Member{Name: "attributes", Value: attributes})), nil
+}
+
+// checkEventStream protects code that recognizes its timers by event.stream: it refuses a call with such an event, unless the caller
+// RequireAdmin the fabric.
+func checkEventStream(c *api.Call, fn *Deployment, event []byte) error {
+	if !bytes.Contains(event, []byte(trigger.TimersSuffix)) || c.RequireAdmin() == nil {
+		return nil
+	}
+	stream := fn.Name + trigger.TimersSuffix
+	if eventStream, _ := value.Lazy(event).Get("stream"); eventStream.Str() != stream {
+		return nil
+	}
+	return api.Fail(api.Forbidden, "the function could take an event with the stream %s for one of its timers: leave out `stream`", errcode.Quote(stream))
+}

@@ -1,0 +1,117 @@
+package functions
+
+import (
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/compute/faults"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+)
+
+// LogLine is a line of the log of a function, or the error that ended a call.
+type LogLine = trigger.LogLine
+
+// FunctionCounts count the calls of a function since the location has started.
+type FunctionCounts = trigger.Counts
+
+// Logs returns the last lines that a function has logged at this location after a number. If there is none, it waits up to wait for one.
+func (f Verbs) Logs(ctx context.Context, c *api.Call, name string, after uint64, limit int, wait time.Duration) ([]LogLine, error) {
+	if _, err := function.Find(ctx, c.Fabric, name); err != nil {
+		return nil, reply.Translate(err, name)
+	}
+	timeout := f.service.Compute.Clock.Timer(wait)
+	defer timeout.Stop()
+	for {
+		lines, appended := f.service.Compute.Log(c.Tenant, c.FabricName).Tail(name, after, limit)
+		if len(lines) > 0 || wait == 0 {
+			return lines, nil
+		}
+		select {
+		case <-appended:
+		case <-timeout.C():
+			return nil, nil
+		case <-ctx.Done():
+			return nil, api.AsError(ctx.Err())
+		}
+	}
+}
+
+// Stats describe the work of a function at this location.
+type Stats struct {
+	FunctionCounts
+	Backlog       int64               // unhandled messages of its stream, across all locations
+	Partitions    []api.PartitionInfo // the partitions of its subscription, and where they are handled
+	FaultMessages int64               // messages in its fault stream, from all locations
+	Connections   []api.Connection    // what its calls have read and written
+	BlockedReason string              // why its messages wait in the outbox of a region
+}
+
+// Stats returns the statistics of a function. The backlog is optional,
+// because it takes time to count and is the same at all locations.
+func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog bool) (Stats, error) {
+	out := Stats{FunctionCounts: f.service.Compute.Log(c.Tenant, c.FabricName).Counts(fn.Name)}
+	out.BlockedReason = f.service.Exports.Blocked(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
+	out.FaultMessages = api.CountFaults(c, fn.Name+trigger.FaultsSuffix)
+	out.Connections = f.service.Compute.Log(c.Tenant, c.FabricName).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
+	if fn.Stream == "" || !backlog || !scope.Reads(c.Fabric, fn.Stream) {
+		return out, nil
+	}
+	info, err := api.StreamsOf(f.service).Subscription(ctx, c, fn.Stream, trigger.Subscription(fn.Name, fn.Since))
+	if err == nil {
+		out.Backlog, out.Partitions = info.Backlog, info.Partitions
+		return out, nil
+	}
+	switch api.AsError(err).Code {
+	case api.SubscriptionNotFound, api.CollectionNotFound, api.CollectionType, api.Forbidden: // the subscription is missing, or the caller may not see it
+		return out, nil
+	}
+	return out, err
+}
+
+// Backlog counts the unhandled messages of the stream that triggers a
+// function.
+type Backlog struct {
+	Stream   string
+	Messages int64
+}
+
+// Backlog returns the backlog of the version in use. Deploying a version with
+// another trigger discards that backlog. The result is empty if no version is
+// in use or the backlog cannot be counted, because a count that only serves a
+// warning must not block a deployment.
+func (f Verbs) Backlog(ctx context.Context, c *api.Call, name string) Backlog {
+	if c.RequireAdmin() != nil || api.CheckName("function", name, false) != nil {
+		return Backlog{}
+	}
+	fn, err := function.Find(ctx, c.Fabric, name)
+	if err != nil {
+		return Backlog{}
+	}
+	stats, err := f.Stats(ctx, c, &fn, true)
+	if err != nil {
+		return Backlog{}
+	}
+	return Backlog{fn.Stream, stats.Backlog}
+}
+
+// Worker returns the verbs for the faults and requests of a function.
+func Worker(s *api.Service, c *api.Call, name string) api.Worker {
+	env := CallEnv(s, c)
+	return api.Worker{Call: c, Env: env, Find: func(ctx context.Context) (faults.Owner, []api.RequestDelivery, error) {
+		fn, err := function.Find(ctx, c.Fabric, name)
+		if err != nil {
+			return faults.Owner{}, nil, reply.Translate(err, name)
+		}
+		if _, own := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !own && fn.Stream != "" {
+			if _, err := scope.Locate(c.Fabric, fn.Stream); err != nil {
+				return faults.Owner{}, nil, err
+			}
+		}
+		return trigger.FaultOwner(env, &fn), trigger.Deliveries(env, &fn), nil
+	}}
+}

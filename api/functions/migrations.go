@@ -1,0 +1,206 @@
+package functions
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/applylock"
+	"github.com/selvedge-db/selvedge/api/migration"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Migrations connects one request of an apply to packages applylock and migration. The caller must administer the fabric.
+type Migrations struct {
+	Service *api.Service
+	Call    *api.Call
+}
+
+// Lock takes the lock of the fabric; see applylock.Acquire.
+func (m Migrations) Lock(ctx context.Context, token string) (lock *applylock.Lock, held context.Context, err error) {
+	s, c := m.Service, m.Call
+	if err := c.RequireAdmin(); err != nil {
+		return nil, ctx, err
+	}
+	c.Work().Wait(ctx, func() {
+		lock, held, err = applylock.Acquire(ctx, applylock.Request{Fabric: c.Fabric, Clock: s.Compute.Clock, Rand: s.Compute.Rand, User: c.Identity.User, Location: s.Local().Name, Token: token})
+	})
+	return lock, held, err
+}
+
+// Pending returns the migrations of a list that are not finished, and the problems of the list. It changes nothing.
+func (m Migrations) Pending(ctx context.Context, list []migration.Migration) ([]migration.Migration, []migration.Problem, error) {
+	if err := m.Call.RequireAdmin(); err != nil {
+		return nil, nil, err
+	}
+	status, err := applylock.Read(m.Call.Fabric, m.Service.Now())
+	if err != nil {
+		return nil, nil, api.AsError(err)
+	}
+	return migration.Pending(list, status.Migrations, func(one *migration.Migration) error {
+		_, err := m.load(ctx, one)
+		return err
+	})
+}
+
+// Migrate runs batches of a pending migration; see migration.Runner.Migrate.
+func (m Migrations) Migrate(ctx context.Context, lock *applylock.Lock, one migration.Migration, budget time.Duration) (progress migration.Progress, err error) {
+	db := &migrationDatabase{Migrations: m}
+	if one.Language != migration.C8QL {
+		if db.program, err = m.load(ctx, &one); err != nil {
+			return progress, err
+		}
+	}
+	return db.runner(lock).Migrate(ctx, &one, budget)
+}
+
+// Seed inserts batches of seed data; see migration.Runner.Seed.
+func (m Migrations) Seed(ctx context.Context, lock *applylock.Lock, seed map[string][]json.RawMessage, budget time.Duration) (seeded map[string]int, done bool, err error) {
+	db := &migrationDatabase{Migrations: m}
+	return db.runner(lock).Seed(ctx, seed, budget)
+}
+
+func (m Migrations) load(ctx context.Context, one *migration.Migration) (program.Program, error) {
+	d := DeployRequest{Name: "migrations/" + one.Name, Source: one.Code, Language: one.Language, SourceMap: one.SourceMap, Strict: true}
+	if err := checkLanguage(&d); err != nil {
+		return program.Program{}, err
+	}
+	if err := program.CheckSource(d.Language, d.Source, d.SourceMap); err != nil {
+		return program.Program{}, err
+	}
+	fn := d.version(m.Call.Identity.User)
+	_, p, err := Of(m.Service).load(ctx, m.Call, &fn, &d)
+	return p, err
+}
+
+// migrationDatabase implements migration.Database.
+type migrationDatabase struct {
+	Migrations
+	program program.Program // of a migration in JavaScript or TypeScript
+}
+
+func (d *migrationDatabase) runner(lock *applylock.Lock) *migration.Runner {
+	return &migration.Runner{Fabric: d.Call.Fabric, DB: d, Lock: lock, Clock: d.Service.Compute.Clock}
+}
+
+// Transact has the rights of a function without roles, so that no row rule hides documents from a migration.
+func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) error) error {
+	var tx migrationTx
+	_, err := Of(d.Service).transact(ctx, d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
+		tx = migrationTx{functionHost: host, code: &d.program}
+		return do(&tx)
+	})
+	var thrown *quickjs.Error
+	if !errors.As(err, &thrown) || thrown.Reason == quickjs.Canceled || api.AsError(err).RetryAfter > 0 {
+		return err
+	}
+	e := api.Fail(errcode.MigrationFailed, "")
+	e.Message = thrown.Error()
+	for _, line := range tx.logs[max(len(tx.logs)-maxMigrationLogLines, 0):] {
+		e.Message += "\nlog: " + line.Text
+	}
+	return e
+}
+
+// maxMigrationLogLines is how many lines of its log the error of a batch shows.
+const maxMigrationLogLines = 10
+
+// Synchronize implements migration.Database.
+func (m Migrations) Synchronize(ctx context.Context) error {
+	silent, err := m.Service.Synchronize(ctx, m.Call)
+	if silent == "" {
+		return err
+	}
+	e := api.Fail(api.HomeUnreachable, "")
+	e.Message = "migrations and seed data need the documents of all locations, but there is no answer from " + silent
+	return e.WithHelp("Apply again when every location is reachable. Evict a location that is gone for good.")
+}
+
+// migrationTx implements migration.Tx, and is the host of a migration's code.
+type migrationTx struct {
+	*functionHost
+	code       *program.Program
+	written    int64
+	logs       []quickjs.Line
+	wrongScope error // the code has asked for a placed collection
+}
+
+func (t *migrationTx) Storage() *fabric.Tx { return t.call.Tx() }
+
+func (t *migrationTx) Written() int64 { return t.written }
+
+func (t *migrationTx) Query(text string, bind value.Value) ([]value.Value, error) {
+	b, err := t.atomicQuery(&api.QueryRequest{Text: text, Bind: bind, BatchSize: maxFunctionRows})
+	t.written += b.Stats.WritesExecuted
+	switch {
+	case err != nil:
+		return nil, err
+	case b.More || len(b.Rows) > maxAnswerBytes:
+		return nil, api.Fail(api.ResourceLimit, "the query returns too much for one batch: limit its rows, or return only keys")
+	}
+	rows, err := value.Parse([]byte("["+string(b.Rows)+"]"), value.Limits{Bytes: len(b.Rows) + 2})
+	return rows.Items(), err
+}
+
+func (t *migrationTx) Insert(collection, key string, document value.Value) error {
+	kind := "insert"
+	if t.call.IsKeyValue(collection) {
+		kind = "kvset"
+	}
+	_, err := t.write(api.Operation{Kind: kind, Collection: collection, Key: key, Document: document})
+	return err
+}
+
+func (t *migrationTx) Call(cursor string) (string, error) {
+	r, err := t.code.Run(t.ctx, t.service.Compute.Runner, []byte(cursor), t)
+	t.logs = r.Logs
+	return string(r.Value), cmp.Or(t.conflict, t.wrongScope, err) // the code may have caught them
+}
+
+// Ask remembers the use of a placed collection, so that a migration cannot skip its rows and count as done.
+func (t *migrationTx) Ask(method string, arguments []byte) []byte {
+	answer := t.answer(method, arguments)
+	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed {
+		var failure quickjs.Failure
+		if json.Unmarshal(text, &failure) == nil && api.Code(failure.Code) == api.WrongScope {
+			t.wrongScope = api.Fail(api.WrongScope, "")
+		}
+	}
+	return answer
+}
+
+// answer counts writes, and refuses the methods that need a deployed function.
+func (t *migrationTx) answer(method string, arguments []byte) []byte {
+	var err error
+	switch method {
+	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel":
+		err = api.Fail(api.Forbidden, "a migration has no %s: publish a message, and let a function handle it", method)
+	case "insert", "upsert", "update", "replace", "remove", "kv.set", "kv.remove":
+		t.written++
+	case "query":
+		list, _ := value.Parse(arguments, value.Limits{Bytes: len(arguments)}) // functionHost reports bad arguments
+		if args := list.Items(); len(args) == 2 && args[0].Kind() == value.KindString && args[1].Kind() == value.KindObject {
+			var rows []value.Value
+			if rows, err = t.Query(args[0].Str(), args[1]); err == nil {
+				return value.AppendJSON(nil, value.Array(rows...))
+			}
+		}
+	}
+	if err == nil {
+		return t.functionHost.Ask(method, arguments)
+	}
+	e := api.AsError(err)
+	if e.Code == api.WriteConflict {
+		t.conflict = e
+	}
+	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num}).Answer()
+}

@@ -1,0 +1,60 @@
+package functions
+
+import (
+	"context"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// runFunctionTx is RunTx for code that can catch errors. Promises (the
+// constraints of collections) are checked at the commit, so that a transaction
+// need only be valid at its end. When the commit is refused, the code runs
+// again, and the write that breaks the promise throws. If the code does not
+// catch that error, it fails with the refusal of the commit.
+func runFunctionTx(ctx context.Context, s *api.Service, c *api.Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
+	var refusals fabric.Refusals
+	for {
+		var codeErr error
+		revise, err = s.RunTx(ctx, c, acks, func() error {
+			refusals.CheckIn(c.Tx())
+			codeErr = do()
+			return codeErr
+		})
+		if thrown := (*quickjs.Error)(nil); errors.As(err, &thrown) {
+			for _, refusal := range refusals {
+				if api.AsError(refusal).Code == api.Code(thrown.Code) {
+					return nil, refusal
+				}
+			}
+		}
+		if err == nil || codeErr != nil || acks.Len() > 1 || !refusals.Add(err) { // the consumer splits a batch first
+			return revise, err
+		}
+	}
+}
+
+// atomicQuery runs a query of a function. One that breaks a promise is undone as a whole, so that the function can catch the error and continue.
+func (h *functionHost) atomicQuery(r *api.QueryRequest) (api.Batch, error) {
+	if h.trial != nil && h.function.Action { // trialTransaction has a savepoint, and they do not nest
+		return h.service.Query(h.ctx, h.call, r)
+	}
+	savepoint := h.call.Savepoint()
+	defer savepoint.Release()
+	b, err := h.service.Query(h.ctx, h.call, r)
+	if err != nil && breaksPromise(api.AsError(err).Code) {
+		savepoint.Rollback()
+	}
+	return b, err
+}
+
+func breaksPromise(code api.Code) bool {
+	switch code {
+	case api.UniqueViolated, api.OutOfBounds, api.InvariantBroken, api.ReferenceMissing, api.StillReferenced, api.NotRaised, api.Sealed:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,35 @@
+package functions
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// CallPublic runs a public function for a caller without credentials, such as a browser or a webhook. The function has its own rights, as
+// always. The event is read last, so that a refused request costs no upload.
+func (f Verbs) CallPublic(ctx context.Context, r *api.Request, name string, readEvent func() (value.Value, error)) (PublicReply, error) {
+	fn, err := r.OpenPublic(ctx, name)
+	if err != nil {
+		return PublicReply{}, err
+	}
+	event, err := readEvent()
+	if err != nil {
+		return PublicReply{}, err
+	}
+	result, err := f.call(ctx, r.Call, &fn, invocation{trigger: trigger.Description("http")}, value.AppendJSON(nil, event))
+	if err != nil {
+		return PublicReply{}, err
+	}
+	answer, err := reply.Read(fn.Name, result)
+	if err != nil {
+		return PublicReply{}, err
+	}
+	return answer, r.Confirm(ctx, true) // a function may write with any HTTP method
+}
+
+// PublicReply is what a public function answers.
+type PublicReply = reply.Public

@@ -1,0 +1,85 @@
+package functions
+
+import (
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// checkScope refuses a method that reaches beyond the scope of the call, and notes the first data subject that the call names.
+func (h *functionHost) checkScope(method string, args []value.Value) error {
+	f := h.call.Fabric
+	if f.Scope.Region == "" && method != "publish" {
+		return nil // the transaction refuses placed collections, and notes their region for scripts
+	}
+	writes, key := true, ""
+	switch method {
+	case "get", "kv.get":
+		writes, key = false, args[1].Str()
+	case "update", "replace", "remove", "kv.set", "kv.remove":
+		key = args[1].Str()
+	case "insert", "upsert":
+	case "publish":
+		named, _ := args[2].Get("key")
+		writes, key = false, named.Str() // a global stream gets the message through the outbox
+	case "tickets.issue", "tickets.revoke":
+		if f.Scope.Region != "" {
+			return api.Fail(api.WrongScope, "tickets are global, so a function cannot issue or revoke them in region %s", f.Scope.Region)
+		}
+		return nil
+	default:
+		return nil
+	}
+	name := args[0].Str()
+	if f.Scope.Region == "" && scope.Placement(f, name) == nil {
+		return nil
+	}
+	if err := h.call.CheckVisible(name); err != nil {
+		return err
+	}
+	global, err := scope.Locate(f, name)
+	if global && writes {
+		return api.Fail(api.WrongScope, "%s is global, and the function runs in region %s: publish to a global stream, whose function writes it", errcode.Quote(name), f.Scope.Region)
+	}
+	h.noteSubject(key)
+	return err
+}
+
+// noteSubject files the call's later requests, timers and exports under the data subject of a key, unless it has one.
+func (h *functionHost) noteSubject(key string) {
+	if here := h.call.Fabric.Scope.Region; here != "" && h.subject == "" {
+		h.subject = scope.Subject(here, key)
+	}
+}
+
+// export adds a message for a global stream to the outbox of the region.
+func (h *functionHost) export(stream string, m api.StreamMessage) error {
+	s, c := h.service, h.call
+	if h.trigger.IsNull() {
+		return api.Fail(api.WrongScope, "%s is global, and a transaction writes one scope", errcode.Quote(stream))
+	}
+	inParent, here := s.Scopes.Parent(c), c.Fabric.Scope.Region
+	if err := api.StreamsOf(s).CheckMessage(inParent, stream, m); err != nil {
+		return err
+	}
+	if coll, ok := inParent.Fabric.Collection(stream); ok && coll.Local {
+		return api.Fail(api.WrongScope, "%s is a local stream, which region %s cannot reach", errcode.Quote(stream), here)
+	}
+	row := export.Row{Target: stream, Value: string(m.Payload), Subject: h.subject, Key: m.Key, EventTime: m.EventTime, Due: m.Due}
+	if err := row.Check(s.Exports.Region(c.Tenant, c.FabricName), stream); err != nil {
+		return err
+	}
+	if !m.Properties.IsNull() {
+		row.Properties = string(value.AppendJSON(nil, m.Properties))
+	}
+	if h.exports == nil {
+		h.exports = export.NewQueue(c.Fabric, export.Owner{Kind: export.Function, Name: h.function.Name}, s.Compute.Rand.Uint64())
+	}
+	w, err := h.exports.Add(row)
+	if err == nil {
+		_, err = c.Tx().Write(w)
+	}
+	return err
+}

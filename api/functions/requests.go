@@ -1,0 +1,79 @@
+package functions
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The transaction of a function publishes its HTTP requests to a stream, from which package outbox sends them.
+
+// maxRequests limits the requests of one transaction, and the hosts of a function.
+const maxRequests = 100
+
+// checkHosts refuses hosts that cannot be granted.
+func checkHosts(c *api.Call, d *DeployRequest) error {
+	if len(d.Hosts) == 0 {
+		return nil
+	}
+	if len(d.Hosts) > maxRequests {
+		return api.Fail(api.BadParameter, "hosts has %d names, at most %d are possible", len(d.Hosts), maxRequests)
+	}
+	for _, host := range d.Hosts {
+		if err := requests.CheckHost(host); err != nil {
+			return api.Fail(api.BadParameter, "hosts: %v", err)
+		}
+	}
+	name := d.Name + trigger.RequestsSuffix
+	if coll, ok := c.Fabric.Collection(name); ok && (coll.Stream == nil || coll.Local) {
+		return api.Fail(api.BadParameter, "the requests of the function go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(name))
+	}
+	return nil
+}
+
+// request publishes a request, to be sent when the transaction is committed.
+func (h *functionHost) request(address string, options value.Value) error {
+	r, err := h.readRequest(address, options)
+	if err != nil || h.trial != nil {
+		return err
+	}
+	redactor, err := h.redactor()
+	if err != nil {
+		return err
+	}
+	m := api.StreamMessage{Key: h.subject, Payload: value.AppendJSON(nil, redactor.Request(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
+	return api.StreamsOf(h.service).PublishUnchecked(h.call, h.function.Name+trigger.RequestsSuffix, m)
+}
+
+// readRequest parses a request, and refuses one that the function may not send.
+func (h *functionHost) readRequest(address string, options value.Value) (requests.Request, error) {
+	r, err := requests.Read(address, options)
+	if err != nil {
+		return r, api.Fail(api.BadParameter, "db.request: %v", err)
+	}
+	if !r.Granted(h.function.Hosts) {
+		return r, api.Fail(api.Forbidden, "the function may send no requests to %s: deploy it with that in `hosts` (--host on the command line)", errcode.Quote(r.Host()))
+	}
+	if r.Sign != "" && !slices.Contains(h.function.Secrets, r.Sign) {
+		return r, api.Fail(api.Forbidden, "the function may not sign with the secret %s: deploy it with that in `secrets`", errcode.Quote(r.Sign))
+	}
+	if _, hasKey := r.Header(requests.KeyHeader); (hasKey || r.Sign != "") && feature.Lacks(h.call.Fabric.FeatureLevel(), feature.Webhooks) {
+		return r, api.Fail(errcode.UpgradeNeeded, "db.request: a location runs a version that cannot send a request with sign or its own Idempotency-Key: upgrade all locations")
+	}
+	if h.requests++; h.requests > maxRequests {
+		return r, api.Fail(api.ResourceLimit, "a transaction sends at most %d requests", maxRequests)
+	}
+	if r.Reply != "" && h.call.Fabric.Scope.Region != "" {
+		return r, api.Fail(api.BadParameter, "db.request: a request in a region has no reply: use fetch in an action")
+	}
+	if r.Reply != "" {
+		return r, errcode.OrNil(api.StreamsOf(h.service).MayPublish(h.call, r.Reply))
+	}
+	return r, nil
+}

@@ -1,0 +1,56 @@
+package functions
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/enduser"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// checkRights refuses options that need a caller where there is none, or that would exceed the rights of the function.
+func (d *DeployRequest) checkRights() error {
+	switch {
+	case d.RunAsCaller && (d.Public || d.Stream != "" || d.Schedule != ""):
+		return api.Fail(api.BadParameter, "runAs is caller, but public requests, streams and schedules have no caller: give the function roles instead")
+	case d.RunAsCaller && (d.Roles != nil || len(d.Tickets) > 0):
+		return api.Fail(api.BadParameter, "runAs is caller, so the function has no rights of its own: leave out roles and tickets")
+	}
+	for _, role := range d.Tickets {
+		if d.Roles != nil && !slices.Contains(d.Roles, role) && !slices.Contains(d.Roles, access.RoleAdmin) {
+			return api.Fail(api.BadParameter, "the function would issue tickets with the role %s, which it lacks: add that to roles", errcode.Quote(role))
+		}
+	}
+	return nil
+}
+
+// checkCaller keeps a function with its caller's rights from running without one, as for a timer that an earlier version has set.
+func (h *functionHost) checkCaller() error {
+	if h.function.RunAsCaller && h.caller == nil {
+		return api.Fail(api.Forbidden, "the function %s runs with the rights of its caller, and this event has none", errcode.Quote(h.function.Name))
+	}
+	return nil
+}
+
+// ticket implements the methods of tickets.
+func (h *functionHost) ticket(method string, args []value.Value) ([]byte, error) {
+	if len(h.function.Tickets) == 0 {
+		return nil, api.Fail(api.Forbidden, "the function may not issue or revoke tickets: deploy it with their roles in `tickets`")
+	}
+	c, tx := h.call, h.call.Tx()
+	if method == "tickets.issue" {
+		issued, err := h.service.EndUserRegistry().Issue(enduser.FunctionCall{Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, Tx: tx, Roles: h.function.Tickets,
+			Caller: h.caller, RevokedCaller: h.caller != nil && *h.revokedCaller}, args[0])
+		return value.AppendJSON(nil, issued), err
+	}
+	if h.caller != nil && h.caller.Name() == args[0].Str() {
+		*h.revokedCaller = true
+	}
+	err := h.service.EndUserRegistry().Revoke(tx, args[0].Str())
+	if h.trial != nil { // a trial may precede the first deployment, which creates the collection
+		err = errcode.Ignore(err, api.CollectionNotFound)
+	}
+	return nil, err
+}

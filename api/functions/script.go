@@ -1,0 +1,96 @@
+package functions
+
+import (
+	"context"
+	"crypto/sha256"
+	_ "embed" // for the module
+	"encoding/hex"
+	"errors"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// scriptModule is appended to the action of a Script.
+//
+//go:embed script.js
+var scriptModule string
+
+// Script is a transaction in JavaScript, as AQL clients send it. It runs with
+// the rights of its caller.
+type Script struct {
+	Action string      // an expression: a function of Params
+	Params value.Value // any JSON
+}
+
+// RunScript runs a transaction in JavaScript, and returns the result of its function as JSON. A retry with the same idempotency key
+// gets the result of the first run.
+func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, error) {
+	if len(s.Action) == 0 || len(s.Action) > function.SourceBytes {
+		return nil, api.Fail(api.BadParameter, "the action has %d bytes: want 1 to %d", len(s.Action), function.SourceBytes)
+	}
+	sum := sha256.Sum256([]byte(c.Identity.Name() + " " + s.Action)) // the hash includes the user, so that users share no variables
+	fn := Deployment{Name: "action", Version: hex.EncodeToString(sum[:])}
+	code := function.Code{Source: "const action = (" + strings.TrimRight(s.Action, "; \t\r\n") + "\n)\n" + scriptModule}
+	p := program.New(c.Tenant, c.FabricName, &fn, func(context.Context) (function.Code, error) { return code, nil })
+	params := value.AppendJSON(nil, s.Params)
+	idempotent := idempotentCallOf(c, &Deployment{Name: "action:" + fn.Version}, params) // no function has such a name
+	if idempotent.key != "" {
+		if err := reserved.Ensure(ctx, c.Fabric, reserved.FunctionReplies); err != nil {
+			return nil, api.AsError(err)
+		}
+	}
+	var r quickjs.Result
+	var wanted string
+	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
+		stored, err := idempotent.find(c)
+		if err != nil || stored != nil {
+			r = quickjs.Result{Value: stored}
+			return err
+		}
+		r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
+		if wanted = c.WantedRegion(); wanted != "" { // even if the script has caught the error
+			return api.Fail(api.WrongScope, "")
+		}
+		if err != nil {
+			return err
+		}
+		if len(r.Value) > maxReplyBytes {
+			return idempotent.store(c, nil, f.service.Now())
+		}
+		return idempotent.keep(c, r.Value, f.service.Now())
+	})
+	if wanted != "" {
+		e := api.Fail(api.WrongScope, "the script uses rows of region %s", wanted)
+		e.Region = wanted
+		return nil, e
+	}
+	if err != nil {
+		return nil, scriptError(c.RedactError(err))
+	}
+	return revise(r.Value), nil
+}
+
+// scriptError translates the error of a script. An uncaught database error
+// keeps its code.
+func scriptError(err error) error {
+	var thrown *quickjs.Error
+	if !errors.As(err, &thrown) {
+		return reply.Translate(err, "action")
+	}
+	entry := errcode.Lookup(api.Code(thrown.Code))
+	if entry.Code == api.Internal { // the code is not one of the database's
+		return reply.Translate(err, "action")
+	}
+	e := api.Fail(entry.Code, "").WithCause(err)
+	e.Message = thrown.Error()
+	return e
+}

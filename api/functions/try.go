@@ -1,0 +1,112 @@
+package functions
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/binding"
+	"github.com/selvedge-db/selvedge/compute/program"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// Trial is the outcome of a dry run of a function, which writes nothing and sends no request.
+type Trial struct {
+	Result  []byte       // JSON; nil when the function failed, or was only loaded
+	Failure string       // why it failed, with the place in the code; empty when it did not
+	Logs    []LogLine    // with level and text
+	Writes  []TriedWrite // in their order
+	Omitted int          // writes beyond trialBytes, which are not in Writes
+	Took    time.Duration
+	bytes   int
+}
+
+// TriedWrite is a call of a db method that would have written, published, or
+// sent a request.
+type TriedWrite struct {
+	Method    string
+	Arguments []byte // a JSON array
+}
+
+// trialBytes bounds what a trial keeps of the arguments of writes.
+const trialBytes = 1 << 20
+
+// recordWrite adds a call of a method to the trial, unless the method only reads.
+func (h *functionHost) recordWrite(method string, arguments []byte) error {
+	m, t := binding.Find(method), h.trial
+	if binding.IsProperty(method) || m != nil && m.Reads {
+		return nil
+	}
+	if t.bytes += len(arguments) + 64; t.bytes > trialBytes {
+		t.Omitted++
+		return nil
+	}
+	redactor, err := h.redactor()
+	t.Writes = append(t.Writes, TriedWrite{method, []byte(redactor.Text(string(arguments)))})
+	return err
+}
+
+// Try loads code as a deployment would, and runs it for an event, which is JSON, in a transaction that is rolled back. Without an event it
+// only checks that the code can be loaded. The caller needs the rights of a deployment.
+func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []byte) (Trial, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return Trial{}, err
+	}
+	if len(event) > program.MaxEventBytes {
+		return Trial{}, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event))
+	}
+	if err := f.check(ctx, c, &d); err != nil {
+		return Trial{}, err
+	}
+	fn := d.version(c.Identity.User)
+	_, code, err := f.load(ctx, c, &fn, &d)
+	if err != nil {
+		return Trial{}, err
+	}
+	if event == nil {
+		return Trial{}, nil
+	}
+	var t Trial
+	var refusals fabric.Refusals
+	origin, succeeded := invocationBy(c), false
+	for repeat := true; repeat; {
+		repeat = false
+		_, err = f.transact(ctx, c, &fn, stream.Acks{}, func(host *functionHost) error {
+			t, host.trial, host.invocation = Trial{}, &t, origin
+			tx := c.Tx()
+			refusals.CheckIn(tx)
+			r, err := host.try(&code, event)
+			t.Result, t.Took = r.Value, r.Time
+			for _, line := range r.Logs {
+				t.Logs = append(t.Logs, LogLine{Level: line.Level, Text: line.Text})
+			}
+			if err == nil {
+				err = tx.CheckWrites() // in place of the commit, as in runFunctionTx
+				repeat = refusals.Add(err)
+			}
+			if succeeded = err == nil; succeeded {
+				err = errTrialRollback
+			}
+			return err
+		})
+	}
+	if succeeded {
+		return t, nil
+	}
+	e := api.AsError(err)
+	if e.Code != api.FunctionFailed && e.Code != errcode.FunctionError && e.Code != api.WrongScope {
+		return t, e
+	}
+	t.Failure = e.Message
+	if thrown := (*quickjs.Error)(nil); errors.As(e.Unwrap(), &thrown) {
+		t.Failure = thrown.Error()
+	}
+	return t, nil
+}
+
+// errTrialRollback rolls back the transaction of a successful trial.
+var errTrialRollback = errors.New("nothing of a trial is written")

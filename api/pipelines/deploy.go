@@ -1,0 +1,303 @@
+package pipelines
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// Limits of pipelines.
+const (
+	maxPipelines         = 100 // in a fabric
+	maxPipelineNameBytes = 48
+)
+
+// subscriptionTypeFor maps a pipeline's placement (how its work is divided among locations) to the type of subscription that has the partitions which it needs.
+var subscriptionTypeFor = map[pipeline.Placement]string{pipeline.ByOrigin: "shared", pipeline.ByKey: "key-shared", pipeline.SingleLocation: "failover"}
+
+// DeployRequest is a pipeline to deploy.
+type DeployRequest struct {
+	Name, Text string
+	Active     bool     // it runs; otherwise messages wait for it
+	Locations  []string // the locations that may run it: empty for all, nil to keep the current ones
+	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil allows it with a warning
+}
+
+// ProgramName checks a program, and returns its @App:name.
+func ProgramName(text string) (string, error) {
+	plan, err := pipelinerunner.Compile(text)
+	switch {
+	case err != nil:
+		return "", api.Fail(api.PipelineInvalid, "%v", err)
+	case plan.Program.Name == "":
+		return "", api.Fail(api.PipelineInvalid, "it has no name; write @App:name('...') above it")
+	}
+	return plan.Program.Name, nil
+}
+
+// Deploy creates a pipeline, or replaces its program. The caller has to administer the fabric, because the pipeline may read and write all streams
+// and collections in it.
+func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, error) {
+	env := functions.CallEnv(p.service, c)
+	plan, err := checkPipeline(c, &r)
+	if err == nil && r.Active {
+		err = cmp.Or(p.checkSinkQueries(ctx, c, r.Text), pipelinerunner.CheckScripts(ctx, env, plan.Program))
+	}
+	if err != nil {
+		return Info{}, err
+	}
+	previous, err := replacedPipeline(c, r.Name)
+	if err != nil {
+		return Info{}, err
+	}
+	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
+	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
+		return Info{}, err
+	}
+	if previous != nil && r.Locations == nil {
+		d.Locations = previous.Locations
+	}
+	d.Scope, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.Regions(c.Tenant, c.FabricName), &d, previous, plan)
+	if err := cmp.Or(err, d.CheckLocations()); err != nil {
+		return Info{}, err
+	}
+	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.Compute.Rand))
+	if err == nil && abandoned != "" {
+		err = pipelinerunner.CheckDrop(c.Fabric, previous)
+	}
+	if err != nil {
+		return Info{}, err
+	}
+	warnings, err := p.checkStateLoss(c, &r, previous, plan, abandoned != "")
+	if err != nil {
+		return Info{}, err
+	}
+	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
+	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d)
+	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
+		return Info{}, err
+	}
+	if err := setStarts(ctx, c, &d, previous, plan); err != nil {
+		return Info{}, err
+	}
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document())}, Certain: true})
+	if err != nil {
+		return Info{}, api.AsError(err)
+	}
+	c.Observe(receipt.Vector)
+	d.DeclareOutbox(ctx, env)
+	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandoned), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
+		return Info{}, err
+	}
+	info, err := p.Get(ctx, c, r.Name)
+	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d))
+	return info, err
+}
+
+// checkPipeline compiles a program, and checks what does not depend on the stored pipelines.
+func checkPipeline(c *api.Call, r *DeployRequest) (*flow.Plan, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return nil, err
+	}
+	if err := api.CheckName("pipeline", r.Name, false); err != nil {
+		return nil, err
+	}
+	if len(r.Name) > maxPipelineNameBytes {
+		return nil, api.Fail(api.BadName, "a pipeline has a name of at most %d bytes", maxPipelineNameBytes)
+	}
+	plan, err := pipelinerunner.Compile(r.Text)
+	if err == nil && r.Active {
+		err = pipelinerunner.CheckSinks(plan.Program)
+	}
+	if err != nil {
+		return nil, api.Fail(api.PipelineInvalid, "%v", err)
+	}
+	if declared := plan.Program.Name; declared != "" && declared != r.Name {
+		return nil, api.Fail(api.BadParameter, "the program is called %s by @App:name: deploy it under that name", errcode.Quote(declared))
+	}
+	if faults := r.Name + pipelinerunner.FaultsSuffix; pipelinerunner.Reads(plan, faults) {
+		return nil, api.Fail(api.BadParameter, "%s holds the faults of this pipeline, so reading it would be a loop: read it with another pipeline", errcode.Quote(faults))
+	}
+	return plan, nil
+}
+
+// replacedPipeline returns the definition that a deployment replaces. For a new pipeline it returns nil, and checks the limit.
+func replacedPipeline(c *api.Call, name string) (*pipelinerunner.Definition, error) {
+	all, err := pipelinerunner.List(c.Fabric)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	if i := slices.IndexFunc(all, func(d pipelinerunner.Definition) bool { return d.Name == name }); i >= 0 {
+		return &all[i], nil
+	}
+	if len(all) >= maxPipelines {
+		return nil, api.Fail(api.ResourceLimit, "a fabric has at most %d pipelines: drop one first", maxPipelines)
+	}
+	return nil, nil
+}
+
+// checkStateLoss refuses a program that drops windows or aggregates if the caller
+// has forbidden that, and returns a warning otherwise.
+func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipelinerunner.Definition, next *flow.Plan, abandoned bool) ([]string, error) {
+	if previous == nil {
+		return nil, nil
+	}
+	old, err := pipelinerunner.Compile(previous.Text)
+	if err != nil {
+		return nil, nil // a later version wrote it
+	}
+	if abandoned { // removing the subscription drops all state
+		next = nil
+	}
+	lost := old.Lost(next)
+	if len(lost) == 0 {
+		return nil, nil
+	}
+	warning := fmt.Sprintf("the windows and totals of %s begin again, and what they hold is dropped: the program has others than before", strings.Join(lost, ", "))
+	if r.Restart != nil && !*r.Restart {
+		return nil, api.Fail(api.PipelineRestarts, "%s", warning)
+	}
+	p.service.Compute.Logger.Warn("a program drops windows and totals of the one before", "pipeline", r.Name, "fabric", c.FabricName, "of", lost)
+	return []string{warning}, nil
+}
+
+// missingTargets names the streams and collections that a deployment will create, except for the pipeline's own.
+func missingTargets(f *fabric.Fabric, name string, program *pipeline.Program) (missing []string) {
+	ownStreams := []string{name + pipelinerunner.FaultsSuffix, name + pipelinerunner.LogSuffix, name + pipelinerunner.OutboxSuffix, stream.TopicsStream}
+	for _, s := range pipelinerunner.Targets(name, program) {
+		target := cmp.Or(s.ChangesOf, s.Target)
+		if _, exists := f.Collection(target); !exists && !slices.Contains(missing, target) && !slices.Contains(ownStreams, target) {
+			missing = append(missing, target)
+		}
+	}
+	return missing
+}
+
+// programWarnings warns of names that look misspelt, of joins that need an index, and of missing saved queries.
+func programWarnings(c *api.Call, program *pipeline.Program) []string {
+	v := c.Fabric.View()
+	defer func() { _ = v.Close() }()
+	return slices.Concat(program.Warnings(slices.DeleteFunc(slices.Clone(v.Listed()), reserved.Hidden)), pipelinerunner.Warnings(v, program))
+}
+
+// setStarts records where a pipeline starts in its inputs, and waits until those positions are durable.
+func setStarts(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
+	v := c.Fabric.View()
+	defer func() { _ = v.Close() }()
+	if err := d.SetStarts(v, previous, plan); err != nil {
+		return stream.Translate(err)
+	}
+	return c.ObserveDurable(ctx, v)
+}
+
+// provision creates the streams, the collections and the subscription of a pipeline, unless they exist.
+func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
+	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
+		pipelinerunner.RequireSchedules, pipelinerunner.RequireCells, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks} {
+		if err := require(ctx, c.Fabric, plan.Program); err != nil {
+			return api.AsError(err)
+		}
+	}
+	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {
+		return api.AsError(err)
+	}
+	for _, target := range pipelinerunner.Targets(d.Name, plan.Program) {
+		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, target.Target) {
+			continue // each region creates its own
+		}
+		if err := p.ensureTarget(ctx, c, target); err != nil {
+			return err
+		}
+	}
+	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Scope.Regional() {
+		return errcode.OrNil(err)
+	}
+	if err := pipelinerunner.DeclareLinks(ctx, functions.CallEnv(p.service, c).DB, d, previous, func(target, name, from string) error {
+		_, err := api.StreamsOf(p.service).Subscribe(ctx, c, target, name, from, api.SubscriptionSpec{Type: "failover", Scope: stream.ScopeGlobal, Pipeline: d.Name})
+		return err
+	}); err != nil {
+		return err
+	}
+	subscribed := d.SubscribedStream(plan)
+	if subscribed == "" {
+		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
+	}
+	_, err := api.StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Scope.Subscription(d.Name), pipelinerunner.StartFrom(plan, subscribed), pipelineSpec(d, plan))
+	return err
+}
+
+func pipelineSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.SubscriptionSpec {
+	return api.SubscriptionSpec{Type: subscriptionTypeFor[plan.Program.Placement], Scope: stream.ScopeGlobal, Pipeline: d.Name}
+}
+
+// ensureTarget creates a stream or collection of a program, or checks that the existing one fits.
+func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream) error {
+	if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
+		return api.Fail(api.BadParameter, "%s is of the system", errcode.Quote(name))
+	}
+	if s.ChangesOf != "" {
+		return p.ensureEvents(ctx, c, s.ChangesOf)
+	}
+	coll, exists := c.Fabric.Collection(s.Target)
+	var err error
+	switch {
+	case exists && (coll.Stream == nil) != s.Table:
+		err = api.Fail(api.BadParameter, "%s is a %s, and the program uses it as a %s", errcode.Quote(s.Target), targetKind(!s.Table), targetKind(s.Table))
+	case exists && coll.Derived:
+		err = api.Fail(api.BadParameter, "%s is a materialized query, whose rows follow from it alone", errcode.Quote(s.Target))
+	case exists:
+	case s.Table:
+		_, err = p.service.CreateCollection(ctx, c, api.CollectionRequest{Name: s.Target, Local: s.Local, Expires: s.Aggregated})
+	default:
+		_, err = api.StreamsOf(p.service).Create(ctx, c, api.StreamInfo{Name: s.Target, Local: s.Local})
+	}
+	if err != nil && api.AsError(err).Code != api.CollectionExists {
+		return err
+	}
+	return nil
+}
+
+func targetKind(table bool) string {
+	if table {
+		return "table"
+	}
+	return "stream"
+}
+
+// ensureEvents makes a collection publish its changes, and creates it if it does not exist.
+func (p Verbs) ensureEvents(ctx context.Context, c *api.Call, collection string) (err error) {
+	if coll, exists := c.Fabric.Collection(collection); !exists {
+		_, err = p.service.CreateCollection(ctx, c, api.CollectionRequest{Name: collection, Events: true})
+	} else if !coll.Events {
+		_, err = p.service.SetProperties(ctx, c, collection, api.PropertiesChange{Events: new(true)})
+	}
+	return err
+}
+
+// checkSinkQueries refuses a program with a sink that SinkQuery refuses, or whose secret is missing.
+// A query that does not exist yet can only be saved by an administrator.
+func (p Verbs) checkSinkQueries(ctx context.Context, c *api.Call, program string) error {
+	d := pipelinerunner.Definition{Text: program}
+	if err := functions.CheckSecrets(ctx, c, d.Secrets()); err != nil {
+		return err
+	}
+	for _, name := range d.Grant().Queries {
+		if _, err := p.service.SinkQuery(ctx, c, name); err != nil && api.AsError(err).Code != api.QueryWorkerNotFound {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package pipelines
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Move limits a pipeline to some locations, or lets it run at all of them when none is named. Its state moves with it.
+func (p Verbs) Move(ctx context.Context, c *api.Call, name string, locations []string) (Info, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return Info{}, err
+	}
+	d, err := findPipeline(c, name)
+	if err != nil {
+		return Info{}, err
+	}
+	if d.Locations, err = p.locationList(c, locations); err != nil {
+		return Info{}, err
+	}
+	if err := d.CheckLocations(); err != nil {
+		return Info{}, err
+	}
+	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(value.Member{Name: "locations", Value: value.String(d.Locations)}))
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}})
+	if fabric.CodeOf(err) == fabric.NotFound {
+		return Info{}, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
+	}
+	if err != nil {
+		return Info{}, api.AsError(err)
+	}
+	c.Observe(receipt.Vector)
+	info, err := p.Get(ctx, c, name)
+	info.Warnings = localInputWarnings(c.Fabric, d)
+	return info, err
+}
+
+// locationList checks that locations hold the fabric, and returns them in the form of Definition.Locations.
+func (p Verbs) locationList(c *api.Call, names []string) (string, error) {
+	if err := p.service.CheckLocations(names); err != nil {
+		return "", err
+	}
+	_, members := c.Fabric.Membership()
+	for _, name := range names {
+		if _, joined := members.ByName(name); !joined {
+			return "", api.Fail(api.BadParameter, "the fabric %s does not live in %s: it lives in %s", errcode.Quote(c.FabricName), name, strings.Join(memberNames(members), ", "))
+		}
+	}
+	return strings.Join(names, ","), nil
+}
+
+func memberNames(members member.Table) (names []string) {
+	for _, m := range members.Remaining() {
+		names = append(names, m.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// localInputWarnings warns of inputs that are local streams: their messages at an unlisted location never reach the pipeline.
+func localInputWarnings(f *fabric.Fabric, d *pipelinerunner.Definition) (warnings []string) {
+	plan, err := pipelinerunner.Compile(d.Text)
+	if err != nil || d.Locations == "" || plan.Program.Placement != pipeline.Everywhere {
+		return nil
+	}
+	for _, s := range plan.Inputs {
+		if coll, exists := f.Collection(s.Target); exists && coll.Local {
+			warnings = append(warnings, fmt.Sprintf("%s is a local stream: messages that are published in it at other locations than %s are not handled",
+				errcode.Quote(s.Target), strings.Join(d.LocationNames(), ", ")))
+		}
+	}
+	return warnings
+}
+
+// CheckLocations returns the error that a deployment gives for the locations of a pipeline.
+func (p Verbs) CheckLocations(c *api.Call, text string, locations []string) error {
+	list, err := p.locationList(c, locations)
+	d := pipelinerunner.Definition{Text: text, Locations: list}
+	return cmp.Or(err, d.CheckLocations())
+}

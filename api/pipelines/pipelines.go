@@ -1,0 +1,255 @@
+// Package pipelines has the verbs that deploy, describe, move and drop pipelines. Package pipelinerunner runs them.
+package pipelines
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/compute/faults"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Verbs has the verbs of pipelines: programs in a streaming SQL that read streams, and write streams and collections.
+type Verbs struct{ service *api.Service }
+
+// Of returns the pipeline verbs of a location.
+func Of(s *api.Service) Verbs { return Verbs{s} }
+
+// maxAskRows is the size of the batch that Ask returns.
+const maxAskRows = 10_000
+
+// State describes the state of a pipeline, or of one of its partitions.
+type State = pipelinerunner.Status
+
+// Info describes a pipeline.
+type Info struct {
+	Name, Text, User string
+	Deployed         int64 // Unix milliseconds
+	Active           bool  // it runs; otherwise messages wait for it
+	Reads            string
+	Writes           []string
+	Placement        string
+	Regional         bool   // it runs in the regions of its input, and only they know its progress
+	Faults           string // the stream for messages that it cannot process
+	FaultMessages    int64  // the messages in that stream, including refused requests and failed queries of sinks
+	Counts           flow.Counts
+	State            pipelinerunner.Status
+	Backlog          int64 // messages that it has not processed
+	Partitions       []api.PartitionInfo
+	Connections      []api.Connection
+	BlockedReason    string   // why it makes no progress at this location; empty while it does
+	Locations        []string // the locations that may run it; empty for all
+	Warnings         []string // effects of a change that its author may not expect
+	Created          []string // streams and collections that the deployment has created
+}
+
+// Run runs the pipelines of a fabric at this location until the context ends.
+func (p Verbs) Run(ctx context.Context, env compute.Env) {
+	root := p.service.ForRunners(env.Tenant, env.Name, env.Fabric)
+	runner := pipelinerunner.New(pipelinerunner.Config{Env: env, RoundTrip: roundTrip,
+		Subscribe: func(ctx context.Context, d *pipelinerunner.Definition, plan *flow.Plan, from string) error {
+			_, err := api.StreamsOf(p.service).Subscribe(ctx, root.Call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name), from, pipelineSpec(d, plan))
+			return err
+		},
+		EnsureTarget: func(ctx context.Context, target *pipeline.Stream) error {
+			return p.ensureTarget(ctx, root.Call(""), target)
+		}})
+	p.service.Compute.Pipelines.Store(env.Fabric, runner)
+	defer p.service.Compute.Pipelines.CompareAndDelete(env.Fabric, runner)
+	runner.Run(ctx)
+}
+
+// roundTrip estimates the delay between two members from their coordinates.
+func roundTrip(a, b *member.Member) time.Duration {
+	return mesh.RoundTrip(mesh.Place{ID: a.Name, Latitude: a.Latitude, Longitude: a.Longitude}, mesh.Place{ID: b.Name, Latitude: b.Latitude, Longitude: b.Longitude})
+}
+
+// findPipeline returns the definition of a pipeline, or PipelineNotFound.
+func findPipeline(c *api.Call, name string) (*pipelinerunner.Definition, error) {
+	d, err := pipelinerunner.Find(c.Fabric, name)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	if d == nil {
+		return nil, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
+	}
+	if here := c.Fabric.Scope.Region; here != "" && !d.Scope.Includes(c.Fabric) {
+		return nil, api.Fail(api.WrongScope, "the pipeline %s does not run in region %s", errcode.Quote(name), here)
+	}
+	return d, nil
+}
+
+// List returns the pipelines of the fabric that the caller may read, sorted by name.
+func (p Verbs) List(_ context.Context, c *api.Call) ([]Info, error) {
+	all, err := pipelinerunner.Defined(c.Fabric)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	var out []Info
+	for i := range all {
+		if c.MayReadWorker(all[i].Name) && (c.Fabric.Scope.Region == "" || all[i].Scope.Includes(c.Fabric)) {
+			out = append(out, p.describe(c, &all[i]))
+		}
+	}
+	c.Observe(c.Fabric.Seen())
+	return out, nil
+}
+
+// Get describes a pipeline.
+func (p Verbs) Get(_ context.Context, c *api.Call, name string) (Info, error) {
+	d, err := findPipeline(c, name)
+	if err != nil {
+		return Info{}, err
+	}
+	c.Observe(c.Fabric.Seen())
+	return p.describe(c, d), nil
+}
+
+// describe reports the state of a pipeline, as far as this location knows it.
+func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
+	entry, _ := p.service.Compute.Pipelines.Load(c.Fabric)
+	runner, _ := entry.(*pipelinerunner.Runner)
+	out := Info{Name: d.Name, Text: d.Text, User: d.User, Deployed: d.DeployedAt, Active: !d.Stopped, Faults: d.Name + pipelinerunner.FaultsSuffix,
+		Locations: d.LocationNames(), Regional: d.Scope.Regional(),
+		BlockedReason: cmp.Or(runner.BlockedReason(c.Fabric, d), p.service.Exports.Blocked(c.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}))}
+	out.FaultMessages = api.CountFaults(c, out.Faults)
+	plan, err := runner.Plan(d)
+	if err != nil {
+		out.BlockedReason = "this version does not know the program: " + err.Error()
+		return out
+	}
+	out.Reads, out.Writes, out.Placement = pipelinerunner.InputNames(plan), pipelinerunner.OutputNames(plan), string(plan.Program.Placement)
+	progress, err := p.progress(c, d, plan, &out)
+	if out.Counts, out.State, out.Backlog = progress.Counts, progress.Status, out.Backlog+progress.Backlog; err != nil && out.BlockedReason == "" {
+		out.BlockedReason = api.AsError(err).Message
+	}
+	out.Connections = d.Connections(&p.service.Compute.Log(c.Tenant, c.FabricName).PipelineTraffic, plan, &progress, out.Backlog)
+	compute.HideCounts(out.Connections, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
+	return out
+}
+
+// progress reads the stored states of a pipeline, and adds the partitions and the backlog of its subscription to out.
+func (p Verbs) progress(c *api.Call, d *pipelinerunner.Definition, plan *flow.Plan, out *Info) (empty pipelinerunner.Progress, err error) {
+	subscribed := d.SubscribedStream(plan)
+	if subscribed == "" {
+		if !d.RunsAt(p.service.Planet().Local().Name) {
+			return empty, nil
+		}
+		return d.LocalProgress(c.Fabric, plan)
+	}
+	subscription, err := pipelineSubscription(c, d.Scope.Subscription(d.Name), subscribed)
+	if err != nil || subscription == nil {
+		return empty, stream.Translate(err)
+	}
+	v, coll, err := subscription.Log.Open()
+	if err != nil {
+		return empty, stream.Translate(err)
+	}
+	defer func() { _ = v.Close() }()
+	info, err := api.StreamsOf(p.service).DescribeGlobal(c, v, coll, subscription)
+	if err != nil {
+		return empty, err
+	}
+	if out.Partitions = info.Partitions; pipelinerunner.Reads(plan, subscribed) {
+		out.Backlog = info.Backlog
+	}
+	progress, err := d.Progress(v, plan, subscription)
+	for i, info := range out.Partitions {
+		part := progress.Partitions[info.ID]
+		out.Partitions[i].State, out.Partitions[i].Backlog = part.Status, info.Backlog+part.Backlog
+	}
+	return progress, err
+}
+
+// pipelineSubscription returns a pipeline's subscription to a stream, or nil.
+func pipelineSubscription(c *api.Call, name, subscribed string) (*partition.Subscription, error) {
+	return partition.Lookup(stream.NewLog(c.Fabric, subscribed, ""), name)
+}
+
+// Ask queries a table of a pipeline (pipeline.Program.Ask) with the rights of the caller. Each row is an array of the columns.
+func (p Verbs) Ask(ctx context.Context, c *api.Call, name, text string) (api.Batch, error) {
+	d, err := findPipeline(c, name)
+	if err != nil {
+		return api.Batch{}, err
+	}
+	program, err := pipeline.Read(d.Text)
+	if err != nil {
+		return api.Batch{}, api.Fail(api.PipelineInvalid, "%v", err)
+	}
+	query, table, err := program.Ask(text)
+	if err != nil {
+		return api.Batch{}, api.Fail(api.QueryParse, "%v", err)
+	}
+	return p.service.Query(ctx, c, &api.QueryRequest{Text: query, Bind: value.Object(value.Member{Name: "@table", Value: value.String(table.Target)}), BatchSize: maxAskRows})
+}
+
+// Drop removes a pipeline. Its output and its stream of faults stay.
+func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
+	if err := c.RequireAdmin(); err != nil {
+		return err
+	}
+	d, err := findPipeline(c, name)
+	if err == nil {
+		err = pipelinerunner.CheckDrop(c.Fabric, d)
+	}
+	if err != nil {
+		return err
+	}
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, name, value.Null())}})
+	if err != nil && fabric.CodeOf(err) != fabric.NotFound {
+		return api.AsError(err)
+	}
+	c.Observe(receipt.Vector)
+	plan, err := pipelinerunner.Compile(d.Text)
+	if err != nil {
+		return nil // a later version wrote it; its subscription is dropped with its stream
+	}
+	return cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, functions.CallEnv(p.service, c).DB, d, nil))
+}
+
+// unsubscribe removes a pipeline's subscription to a stream, if it has one.
+func (p Verbs) unsubscribe(ctx context.Context, c *api.Call, name, subscribed string) error {
+	if subscribed == "" {
+		return nil
+	}
+	subscription, err := pipelineSubscription(c, pipelinerunner.SubscriptionPrefix+name, subscribed)
+	if errors.Is(err, delivery.ErrGone) || err == nil && subscription == nil {
+		return nil
+	}
+	if err != nil {
+		return stream.Translate(err)
+	}
+	return api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription)
+}
+
+// Worker returns the verbs for the faults and requests of a pipeline.
+func Worker(s *api.Service, c *api.Call, name string) api.Worker {
+	env := functions.CallEnv(s, c)
+	return api.Worker{Call: c, Env: env, Find: func(context.Context) (faults.Owner, []api.RequestDelivery, error) {
+		d, err := findPipeline(c, name)
+		if err != nil {
+			return faults.Owner{}, nil, err
+		}
+		if d.Scope.Regional() && c.Fabric.Scope.Region == "" {
+			return faults.Owner{}, nil, api.Fail(api.WrongScope, "the pipeline %s runs in regions: name one in the header %s", errcode.Quote(name), region.Header)
+		}
+		return d.FaultOwner(), d.Deliveries(env), nil
+	}}
+}

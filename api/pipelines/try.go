@@ -1,0 +1,75 @@
+package pipelines
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The result of a dry run of a program, and its parts.
+type (
+	Trial      = pipelinerunner.Trial
+	TriedRow   = pipelinerunner.TriedRow
+	TriedFault = pipelinerunner.TriedFault
+)
+
+// Limits of trials.
+const (
+	maxTrialMessages     = 1000
+	pipelineTrialTimeout = 20 * time.Second
+)
+
+// Try runs a program for messages, and then lets the time pass until its windows close. Without messages it only checks the program. Joins find the documents
+// that are given, by table and key, before those of the fabric. The caller needs the rights of a deployment.
+func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api.StreamMessage, documents value.Value) (Trial, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return Trial{}, err
+	}
+	if len(messages) > maxTrialMessages {
+		return Trial{}, api.Fail(api.BadParameter, "%d messages are more than a trial takes: give at most %d", len(messages), maxTrialMessages)
+	}
+	plan, err := pipelinerunner.Compile(text)
+	if err != nil {
+		return Trial{}, api.Fail(api.PipelineInvalid, "%v", err)
+	}
+	for _, s := range pipelinerunner.Targets("", plan.Program) {
+		if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
+			return Trial{}, api.Fail(api.BadParameter, "%s is of the system", errcode.Quote(name))
+		}
+		if _, err := scope.Locate(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 {
+			return Trial{}, err
+		}
+	}
+	out := Trial{Reads: pipelinerunner.InputNames(plan), Writes: pipelinerunner.OutputNames(plan), Warnings: programWarnings(c, plan.Program)}
+	env := functions.CallEnv(p.service, c)
+	if err := pipelinerunner.CheckScripts(ctx, env, plan.Program); err != nil || len(messages) == 0 {
+		return out, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, pipelineTrialTimeout)
+	defer cancel()
+	parent, err := scope.Definitions(c.Fabric)
+	if err != nil {
+		return Trial{}, err
+	}
+	v, global := c.Fabric.View(), parent.View()
+	defer func() { _ = global.Close() }()
+	defer func() { _ = v.Close() }()
+	inputs := make([]pipelinerunner.TrialMessage, len(messages))
+	for i := range messages {
+		name, _ := messages[i].Properties.Get("stream")
+		inputs[i] = pipelinerunner.TrialMessage{Stream: name.Str(), Key: messages[i].Key, EventTime: messages[i].EventTime, Payload: messages[i].Payload}
+	}
+	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: v, Parent: global, Now: p.service.Now(), Random: p.service.Compute.Rand.Uint64, Env: env}); err != nil {
+		return Trial{}, err
+	}
+	c.Observe(c.Fabric.Seen())
+	return out, nil
+}

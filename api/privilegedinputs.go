@@ -1,0 +1,125 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+)
+
+// Functions and pipelines can have more rights than a caller. These checks keep a caller from steering them through their streams or saved queries.
+
+// mayRequest refuses callers who publish to the request stream of a function
+// with secrets, unless they administer the fabric: a request can refer to the
+// secrets, and is sent with their values. The outboxes of pipelines and the
+// timers of functions have their own rules.
+func mayRequest(c *Call, stream string) error {
+	if name, ok := pipelinerunner.OwnerOf(stream); ok {
+		return mayCallSinks(c, name, stream)
+	}
+	if name, ok := strings.CutSuffix(stream, trigger.TimersSuffix); ok {
+		return mayFireTimers(c, name)
+	}
+	name, ok := strings.CutSuffix(stream, trigger.RequestsSuffix)
+	if !ok || c.RequireAdmin() == nil {
+		return nil
+	}
+	fn, err := function.Find(context.Background(), c.Fabric, name)
+	if err == nil && len(fn.Secrets) > 0 {
+		return Fail(Forbidden, "the function %s sends its requests with secrets: to publish one takes the right to admin the fabric %s", quote(name), quote(c.FabricName))
+	}
+	return nil // without the function nothing is sent
+}
+
+// checkTriggerForm refuses a message that a function would mistake for a timer
+// or a tick of its schedule. An administrator may publish one to retry a failed
+// message. A function may not, because its caller could choose the message.
+func checkTriggerForm(c *Call, stream string, m *StreamMessage) error {
+	if !trigger.IsTimed(m.EventTime, !m.Properties.IsNull()) || c.RequireAdmin() == nil && !c.InFunction {
+		return nil
+	}
+	reserved := strings.HasSuffix(stream, trigger.TimersSuffix) && function.IsTimerID(m.Key, m.EventTime) // the function may not have reached this location yet
+	if name, ok := strings.CutSuffix(stream, trigger.ScheduleSuffix); ok {
+		fn, err := function.Find(context.Background(), c.Fabric, name)
+		reserved = err == nil && fn.Schedule != ""
+	}
+	if !reserved {
+		return nil
+	}
+	return Fail(Forbidden, "a function would take the message in %s for a timer or a time of its schedule, which only an administrator may publish: leave out eventTime", quote(stream))
+}
+
+// mayFireTimers refuses callers who publish to the timers of a function, unless they administer the fabric.
+func mayFireTimers(c *Call, name string) error {
+	if _, used := c.Fabric.Collection(function.Timers); !used || c.RequireAdmin() == nil {
+		return nil
+	}
+	if _, err := function.Find(context.Background(), c.Fabric, name); errors.Is(err, function.ErrNotFound) {
+		return nil
+	}
+	return Fail(Forbidden, "the stream %s has the timers of the function %s: to publish one takes the right to admin the fabric %s",
+		quote(name+trigger.TimersSuffix), quote(name), quote(c.FabricName))
+}
+
+// mayCallSinks refuses a caller who publishes to the outbox of a pipeline and does not administer the fabric. A message there runs a saved query with
+// all rights, or is sent with any method to any path of a sink's host. The same holds for the streams of its replies and of Kafka.
+func mayCallSinks(c *Call, name, stream string) error {
+	if c.RequireAdmin() == nil {
+		return nil
+	}
+	d, err := pipelinerunner.Find(c.Fabric, name)
+	if err != nil {
+		return AsError(err)
+	}
+	if d != nil && d.Trusts(stream) {
+		return Fail(Forbidden, "the pipeline %s calls its sinks for the messages of %s: to publish one takes the right to admin the fabric %s",
+			quote(name), quote(stream), quote(c.FabricName))
+	}
+	return nil
+}
+
+// A saved query that is a sink runs with all rights in the fabric, so only
+// administrators of the fabric may decide what it does. A change by another
+// caller is refused while a pipeline has the sink. The query also records who
+// made such a change, because the change may precede the deployment or be
+// concurrent with it.
+
+// mayEditQuery refuses a change of a saved query that is a sink, unless the caller administers the fabric.
+func mayEditQuery(c *Call, name string) error {
+	if c.RequireAdmin() == nil {
+		return nil
+	}
+	all, err := pipelinerunner.List(c.Fabric)
+	if err != nil {
+		return AsError(err)
+	}
+	for i := range all {
+		if slices.Contains(all[i].Grant().Queries, name) {
+			return Fail(Forbidden, "a pipeline runs the saved query %s with all rights: to change it takes the right to admin the fabric %s", quote(name), quote(c.FabricName))
+		}
+	}
+	return nil
+}
+
+// SinkQuery finds a saved query for a sink. It refuses one that a caller with limited rights has changed.
+func (s *Service) SinkQuery(ctx context.Context, c *Call, name string) (QueryWorker, error) {
+	w, err := s.SavedQuery(ctx, c, name)
+	if err == nil && w.Editor != "" {
+		err = Fail(Forbidden, "the saved query %s cannot be a sink, which has all rights: %s has changed it without the right to admin the fabric. "+
+			"Review it, and save its text and parameter again as an administrator", quote(w.Name), quote(w.Editor))
+	}
+	return w, err
+}
+
+// RunSinkQuery runs the query that SinkQuery finds.
+func (s *Service) RunSinkQuery(ctx context.Context, c *Call, name string, r *QueryRequest) (Batch, error) {
+	w, err := s.SinkQuery(ctx, c, name)
+	if err != nil {
+		return Batch{}, err
+	}
+	return runSaved(ctx, s, c, &w, r)
+}

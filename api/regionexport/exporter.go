@@ -1,0 +1,127 @@
+// Package regionexport carries rows from the outboxes of regions (package export) to their parent fabrics, which may run on
+// another machine of the location.
+package regionexport
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/export"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+const exportMethod = "export"
+
+// AwaitCopy waits until commits of a fabric are durable at a second location, if it has one.
+type AwaitCopy func(ctx context.Context, tenant, name string, f *fabric.Fabric, commits clock.Vector) error
+
+// Exporter sends and receives the rows of all regions at a location.
+type Exporter struct {
+	directory regional.Directory // nil at a location without regions
+	location  string
+	awaitCopy AwaitCopy
+	senders   sync.Map // of *export.Sender, by the fabric of its region
+}
+
+// New returns the exporter of a location, and registers its receiver with the directory.
+func New(directory regional.Directory, location string, awaitCopy AwaitCopy) *Exporter {
+	e := &Exporter{directory: directory, location: location, awaitCopy: awaitCopy}
+	if directory != nil {
+		directory.Handle(exportMethod, e.handle)
+	}
+	return e
+}
+
+// Regions returns the definitions of a fabric's regions.
+func (e *Exporter) Regions(tenant, parent string) (all []region.Region) {
+	if e.directory != nil {
+		for _, info := range e.directory.List(tenant, parent) {
+			all = append(all, info.Region)
+		}
+	}
+	return all
+}
+
+// Region returns the definition of a region by the name of its fabric. An unknown one lets nothing leave.
+func (e *Exporter) Region(tenant, fabricName string) region.Region {
+	parent, name := region.SplitFabric(fabricName)
+	for _, r := range e.Regions(tenant, parent) {
+		if r.Name == name {
+			return r
+		}
+	}
+	return region.Region{Name: name, Outside: region.Refuse}
+}
+
+// Run empties the outbox of the region whose fabric has an id, until the context ends.
+func (e *Exporter) Run(ctx context.Context, env compute.Env, id string) {
+	sender := &export.Sender{Fabric: env.Fabric, ID: id, Location: env.Location, Clock: env.Clock, AwaitCopy: env.DB.AwaitSecondCopy,
+		Region: func() region.Region { return e.Region(env.Tenant, env.Name) },
+		Exists: func(owner export.Owner) (bool, error) { return ownerExists(ctx, env.Fabric, owner) },
+		Send:   func(ctx context.Context, b *export.Batch) (export.Position, error) { return e.send(ctx, &env, b) }}
+	e.senders.Store(env.Fabric, sender)
+	defer e.senders.CompareAndDelete(env.Fabric, sender)
+	sender.Run(ctx)
+}
+
+func ownerExists(ctx context.Context, f *fabric.Fabric, owner export.Owner) (bool, error) {
+	if owner.Kind == export.Pipeline {
+		d, err := pipelinerunner.Find(f, owner.Name)
+		return d != nil, err
+	}
+	_, err := function.Find(ctx, f, owner.Name)
+	if errors.Is(err, function.ErrNotFound) {
+		return false, nil
+	}
+	return true, err
+}
+
+// send passes a batch to the machine of this location that runs the parent.
+func (e *Exporter) send(ctx context.Context, env *compute.Env, b *export.Batch) (p export.Position, err error) {
+	body, err := json.Marshal(b)
+	if err != nil {
+		return p, err
+	}
+	parent, _ := region.SplitFabric(env.Name)
+	reply, err := e.directory.CallAt(ctx, env.Location, regional.Ref{Tenant: env.Tenant, Fabric: parent}, exportMethod, body)
+	if err == nil {
+		err = json.Unmarshal(reply, &p)
+	}
+	return p, err
+}
+
+func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	if in.Region != "" || in.From != e.location {
+		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location sends rows to its parent")
+	}
+	var b export.Batch
+	if err := json.Unmarshal(in.Body, &b); err != nil {
+		return nil, err
+	}
+	p, err := export.Receive(ctx, in.Fabric, &b, func(ctx context.Context, commits clock.Vector) error {
+		return e.awaitCopy(ctx, in.Tenant, in.Ref.Fabric, in.Fabric, commits)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(p)
+}
+
+// Blocked says why the rows of an owner wait in the outbox of a region, or is empty.
+func (e *Exporter) Blocked(f *fabric.Fabric, owner export.Owner) string {
+	if sender, ok := e.senders.Load(f); ok {
+		if err := sender.(*export.Sender).Blocked(owner); err != nil {
+			return "rows wait in the outbox: " + errcode.From(err).Message
+		}
+	}
+	return ""
+}

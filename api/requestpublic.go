@@ -1,0 +1,56 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// OpenPublic routes and admits a request without credentials to a public function. An empty tenant in the envelope is the planet's own.
+func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Function, err error) {
+	s, c, e := r.service, r.Call, r.Envelope
+	c.Tenant, c.FabricName = cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
+	if err := r.router().choosePublic(); err != nil {
+		return fn, err
+	}
+	if err := r.enterRoute(routing.Running); err != nil {
+		return fn, err
+	}
+	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil {
+		return fn, err
+	}
+	if fn, err = s.findPublic(ctx, c, name); err != nil {
+		return fn, err
+	}
+	if err := c.parseCopies(e.Durability); err != nil {
+		return fn, err
+	}
+	return fn, r.admitPublic(ctx, &fn)
+}
+
+// findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.
+func (s *Service) findPublic(ctx context.Context, c *Call, name string) (function.Function, error) {
+	c.Identity, c.Rights = access.Identity{Tenant: c.Tenant, Less: true}, new(policy.Rights)
+	_, regionName := region.SplitFabric(c.FabricName)
+	target, err := s.Scopes.open(ctx, c, regionName)
+	if err != nil {
+		return function.Function{}, Fail(FunctionNotFound, "there is no public function %s", quote(name))
+	}
+	if !target.Here() {
+		return function.Function{}, Fail(ReadOnly, "the fabric is being copied to this location, and cannot be read here yet")
+	}
+	c.Fabric = target
+	if err := s.Scopes.bindParent(c); err != nil {
+		return function.Function{}, err
+	}
+	fn, err := function.Find(ctx, target, name)
+	if err != nil || !fn.Public {
+		return function.Function{}, Fail(FunctionNotFound, "there is no public function %s", quote(name))
+	}
+	return fn, nil
+}

@@ -1,0 +1,204 @@
+package roles
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Level is an access level of the compatible API. Subject is the resource that
+// it applies to.
+type (
+	Level   = access.Level
+	Subject = access.Subject
+)
+
+// These are the kinds of resources that paths with access levels can name.
+const (
+	KindCollection = access.KindCollection
+	KindStream     = access.KindStream
+	KindWorker     = access.KindWorker
+)
+
+// HasLevels reports whether resources of a kind have access levels.
+func HasLevels(kind string) bool {
+	return kind == KindCollection || kind == KindStream || kind == KindWorker
+}
+
+// NamedLevel is the access level to one resource. For a fabric, Collections has the levels to its collections if they were requested.
+type NamedLevel struct {
+	Name        string
+	Level       Level
+	Collections []NamedLevel
+}
+
+// FabricLevels lists the fabrics that a user or API key may use. full adds the other fabrics, and the collections.
+func (v Verbs) FabricLevels(ctx context.Context, c *api.Call, h api.Holder, full bool) ([]NamedLevel, error) {
+	var out []NamedLevel
+	fabrics, err := v.service.ListFabrics(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range fabrics {
+		l, err := v.Level(ctx, c, h, Subject{Fabric: f.Name})
+		if err != nil && api.AsError(err).Code == api.Forbidden { // the caller does not administer this fabric
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		entry := NamedLevel{Name: f.Name, Level: l}
+		if full {
+			if entry.Collections, err = v.Levels(ctx, c, h, Subject{Fabric: f.Name, Kind: access.KindCollection}, true); err != nil {
+				return nil, err
+			}
+		}
+		if full || l != access.NoAccess {
+			out = append(out, entry)
+		}
+	}
+	if len(out) == 0 && !v.service.Owns(c, h) {
+		return nil, v.requireFabricAdmin(c, api.SystemFabric)
+	}
+	return out, nil
+}
+
+// Levels lists the resources of a kind in a fabric that a user or API key may use. full adds the others. Only collections can be listed.
+func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, subject Subject, full bool) ([]NamedLevel, error) {
+	if _, err := v.Level(ctx, c, h, Subject{Fabric: subject.Fabric}); err != nil {
+		return nil, err
+	}
+	out := []NamedLevel{}
+	if subject.Kind != access.KindCollection {
+		return out, nil
+	}
+	f, err := v.service.Planet().Fabric(c.Tenant, subject.Fabric)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	rights, err := v.service.Access().Rights(c.Identity, subject.Fabric)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	view := f.View()
+	defer func() { _ = view.Close() }()
+	for _, coll := range view.Collections() {
+		if reserved.Hidden(coll.Name) || rights.Collection(coll.Name).Right() == 0 {
+			continue
+		}
+		l, err := v.service.Access().Level(h, Subject{Fabric: subject.Fabric, Kind: subject.Kind, Name: coll.Name})
+		if err != nil {
+			return nil, api.AsError(err)
+		}
+		if full || l != access.NoAccess {
+			out = append(out, NamedLevel{Name: coll.Name, Level: l})
+		}
+	}
+	return out, nil
+}
+
+// Level returns the access level of a user or API key to a fabric or a resource in it.
+func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, subject Subject) (Level, error) {
+	if !v.service.Owns(c, h) {
+		if err := v.requireFabricAdmin(c, subject.Fabric); err != nil {
+			return "", err
+		}
+	}
+	l, err := v.service.Access().Level(h, subject)
+	if err != nil {
+		return "", api.AsError(err)
+	}
+	return l, v.requireSubject(c, subject)
+}
+
+// requireSubject refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
+func (v Verbs) requireSubject(c *api.Call, subject Subject) error {
+	if subject.Fabric == access.Default {
+		return nil
+	}
+	f, err := v.service.Planet().Fabric(c.Tenant, subject.Fabric)
+	if err != nil {
+		return api.AsError(err)
+	}
+	rights, err := v.service.Access().Rights(c.Identity, subject.Fabric)
+	switch {
+	case err != nil:
+		return api.AsError(err)
+	case subject.Fabric != api.SystemFabric && rights.Nothing():
+		return api.NoFabric(subject.Fabric)
+	case subject.Kind != access.KindCollection || subject.Name == access.Default:
+		return nil
+	}
+	if _, ok := f.Collection(subject.Name); !ok || reserved.Hidden(subject.Name) || rights.Collection(subject.Name).Right() == 0 {
+		return api.Fail(api.CollectionNotFound, "%s", errcode.Quote(subject.Name))
+	}
+	return nil
+}
+
+// SetLevel gives a user or API key an access level. An empty level restores the default.
+func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, subject Subject, l Level) error {
+	err := v.requireFabricAdmin(c, subject.Fabric)
+	if subject.Fabric == access.Default {
+		err = c.RequireRoot()
+	}
+	if err != nil {
+		return err
+	}
+	if err := v.mayChangeRestriction(c, h, l == ""); err != nil {
+		return err
+	}
+	if err := v.requireSubject(c, subject); err != nil {
+		return err
+	}
+	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, subject, l))
+}
+
+// Billing returns the access level of a user or API key to bills.
+func (v Verbs) Billing(_ context.Context, c *api.Call, h api.Holder) (Level, error) {
+	if err := v.service.RequireOwnerOrRoot(c, h); err != nil {
+		return "", err
+	}
+	l, err := v.service.Access().Billing(h)
+	return l, errcode.OrNil(err)
+}
+
+// SetBilling sets the access level of a user or API key to bills. An empty level removes it.
+func (v Verbs) SetBilling(ctx context.Context, c *api.Call, h api.Holder, l Level) error {
+	if err := c.RequireRoot(); err != nil {
+		return err
+	}
+	return errcode.OrNil(v.service.Access().SetBilling(ctx, h, l))
+}
+
+// Attributes returns the attributes of a user or API key.
+func (v Verbs) Attributes(_ context.Context, c *api.Call, h api.Holder) (value.Value, error) {
+	if err := v.service.RequireOwnerOrRoot(c, h); err != nil {
+		return value.Null(), err
+	}
+	all, err := v.service.Access().Attributes(h)
+	return all, errcode.OrNil(err)
+}
+
+// SetAttributes sets the given attributes and removes those that are null. Only
+// root may do so, because the conditions of roles depend on attributes.
+func (v Verbs) SetAttributes(ctx context.Context, c *api.Call, h api.Holder, attributes value.Value) (value.Value, error) {
+	if err := c.RequireRoot(); err != nil {
+		return value.Null(), err
+	}
+	if err := v.service.Access().SetAttributes(ctx, h, attributes); err != nil {
+		return value.Null(), api.AsError(err)
+	}
+	return v.Attributes(ctx, c, h)
+}
+
+// ClearAttributes removes all attributes of a user or API key.
+func (v Verbs) ClearAttributes(ctx context.Context, c *api.Call, h api.Holder) error {
+	if err := c.RequireRoot(); err != nil {
+		return err
+	}
+	return errcode.OrNil(v.service.Access().ClearAttributes(ctx, h))
+}

@@ -1,0 +1,148 @@
+// Package roles has the verbs that define roles, and give roles, access levels and attributes to users and API keys.
+// Package access stores them, and api.Service.Do enforces them.
+package roles
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/rolereview"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Verbs has the verbs of roles, access levels and attributes.
+type Verbs struct{ service *api.Service }
+
+// Of returns the verbs of a location.
+func Of(s *api.Service) Verbs { return Verbs{s} }
+
+// Role is a role of a fabric, with what it implies and what may be wrong with it.
+type Role = rolereview.Role
+
+// requireFabricAdmin refuses callers that do not administer a fabric of the call's tenant.
+func (v Verbs) requireFabricAdmin(c *api.Call, fabric string) error {
+	rights, err := v.service.Access().Rights(c.Identity, fabric)
+	if err != nil {
+		return api.AsError(err)
+	}
+	if !rights.Fabric().Has(policy.Admin) {
+		return api.Fail(api.Forbidden, "the right to admin the fabric %s is missing", errcode.Quote(fabric))
+	}
+	return nil
+}
+
+// Roles lists the roles of the fabric.
+func (v Verbs) Roles(_ context.Context, c *api.Call) ([]Role, error) {
+	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
+		return nil, err
+	}
+	stored, err := v.service.Access().Roles(c.Tenant, c.FabricName)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	return rolereview.Review(c.Fabric, v.service.Access().Operations, stored...)
+}
+
+// Role describes a role of the fabric.
+func (v Verbs) Role(_ context.Context, c *api.Call, name string) (Role, error) {
+	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
+		return Role{}, err
+	}
+	stored, err := v.service.Access().Role(c.Tenant, c.FabricName, name)
+	if err != nil {
+		return Role{}, api.AsError(err)
+	}
+	reviewed, err := rolereview.Review(c.Fabric, v.service.Access().Operations, stored)
+	if err != nil {
+		return Role{}, err
+	}
+	return reviewed[0], nil
+}
+
+// SetRole makes or replaces a role of the fabric. It refuses a role with a restriction that cannot work.
+func (v Verbs) SetRole(ctx context.Context, c *api.Call, name string, rules value.Value) (Role, error) {
+	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
+		return Role{}, err
+	}
+	role := access.Role{Name: name, Rules: rules}
+	reviewed, err := rolereview.Review(c.Fabric, v.service.Access().Operations, role)
+	if err != nil {
+		return Role{}, err
+	}
+	if defects := reviewed[0].Defects; len(defects) > 0 {
+		return Role{}, api.AsError(fmt.Errorf("%w: %s", access.ErrBadArgument, defects[0]))
+	}
+	if err := v.service.Access().SetRole(ctx, c.Tenant, c.FabricName, role); err != nil {
+		return Role{}, api.AsError(err)
+	}
+	return v.Role(ctx, c, name)
+}
+
+// DropRole removes a role of the fabric, unless a user or API key has it.
+func (v Verbs) DropRole(ctx context.Context, c *api.Call, name string) error {
+	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
+		return err
+	}
+	return errcode.OrNil(v.service.Access().DropRole(ctx, c.Tenant, c.FabricName, name))
+}
+
+// RolesOf lists the roles of a user or API key in the fabric. unrestricted is true if it has no roles or grants in any fabric, and so may do
+// everything.
+func (v Verbs) RolesOf(_ context.Context, c *api.Call, h api.Holder) (roles []string, unrestricted bool, err error) {
+	if !v.service.Owns(c, h) {
+		if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
+			return nil, false, err
+		}
+	}
+	roles, _, err = v.service.Access().RolesOf(h, c.FabricName)
+	if err != nil {
+		return nil, false, api.AsError(err)
+	}
+	limited, err := v.service.Access().Limited(h)
+	return roles, !limited, errcode.OrNil(err)
+}
+
+// SetRoles gives a user or API key exactly these roles in the fabric. Only root may give the first role, because that removes the holder's
+// rights in all other fabrics.
+func (v Verbs) SetRoles(ctx context.Context, c *api.Call, h api.Holder, roles []string) error {
+	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
+		return err
+	}
+	if err := v.mayChangeRestriction(c, h, false); err != nil {
+		return err
+	}
+	return errcode.OrNil(v.service.Access().SetRoles(ctx, h, c.FabricName, roles))
+}
+
+// mayChangeRestriction lets only root restrict an unrestricted holder, or make a holder unrestricted. The latter happens when the last grant of a holder
+// without roles is cleared.
+func (v Verbs) mayChangeRestriction(c *api.Call, h api.Holder, clears bool) error {
+	limited, err := v.service.Access().Limited(h)
+	if err != nil {
+		return api.AsError(err)
+	}
+	_, roles, err := v.service.Access().RolesOf(h, c.FabricName)
+	switch {
+	case err != nil:
+		return api.AsError(err)
+	case c.Identity.Root():
+		return nil
+	case !limited:
+		return api.Fail(api.Forbidden, "%s has no roles yet, and so has all rights in all fabrics: only the user root may restrict it", h)
+	case clears && !roles:
+		return api.Fail(api.Forbidden, "%s has only access levels, and would have all rights without them: only the user root may clear one; set another level instead", h)
+	}
+	return nil
+}
+
+// Unrestrict removes all roles and grants from a user or API key, which may then do everything in all fabrics.
+func (v Verbs) Unrestrict(ctx context.Context, c *api.Call, h api.Holder) error {
+	if err := c.RequireRoot(); err != nil {
+		return err
+	}
+	return errcode.OrNil(v.service.Access().Unrestrict(ctx, h))
+}

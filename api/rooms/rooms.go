@@ -1,0 +1,121 @@
+// Package rooms has the verbs of rooms. Package presence shares their guests between locations.
+package rooms
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/presence"
+	"github.com/selvedge-db/selvedge/compute/room"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Verbs has the verbs of rooms, which list connected clients and relay messages without storing them. A room belongs to a
+// stream, has its rights, and exists while it has guests, as its clients are called. The rooms of a local stream are local.
+type Verbs struct{ service *api.Service }
+
+// Of returns the verbs of rooms.
+func Of(s *api.Service) Verbs { return Verbs{s} }
+
+// Limits of rooms, in bytes.
+const (
+	maxRoomName    = 256
+	maxGuestData   = 4 << 10
+	maxRoomMessage = 64 << 10
+)
+
+// find checks a right on the stream, and returns the rooms of the fabric and the key of the room.
+func (r Verbs) find(c *api.Call, stream, name string, right policy.Right) (rooms *presence.Rooms, key string, local bool, err error) {
+	if name == "" || len(name) > maxRoomName {
+		return nil, "", false, api.Fail(api.BadParameter, "the name of a room has 1 to %d bytes, this one %d", maxRoomName, len(name))
+	}
+	rooms, local, err = api.StreamsOf(r.service).Rooms(c, stream, right)
+	return rooms, stream + "/" + name, local, err
+}
+
+// Guests lists the guests of a room at all reachable locations.
+func (r Verbs) Guests(c *api.Call, stream, name string) ([]room.Guest, error) {
+	rooms, key, _, err := r.find(c, stream, name, policy.Read)
+	if err != nil {
+		return nil, err
+	}
+	return rooms.Guests(key), nil
+}
+
+// Say sends a message to all guests of a room except the guest from, which may be empty.
+func (r Verbs) Say(c *api.Call, stream, name, from string, message value.Value) error {
+	rooms, key, local, err := r.find(c, stream, name, policy.Write)
+	if err != nil {
+		return err
+	}
+	text := value.AppendJSON(nil, message)
+	if len(text) > maxRoomMessage {
+		return api.Fail(api.BodyTooLarge, "the message has %d bytes; one to a room has at most %d. Publish longer ones to the stream", len(text), maxRoomMessage)
+	}
+	rooms.Broadcast(key, from, text, local)
+	return nil
+}
+
+// Guest is a caller in a room.
+type Guest struct {
+	*presence.Guest
+}
+
+// Enter makes the caller a guest until Leave. Other guests see the data, so setting any needs the right to write.
+func (r Verbs) Enter(c *api.Call, stream, name string, data value.Value) (Guest, error) {
+	rooms, key, local, err := r.find(c, stream, name, policy.Read)
+	if err == nil && !data.IsNull() {
+		_, _, _, err = r.find(c, stream, name, policy.Write)
+	}
+	if err != nil {
+		return Guest{}, err
+	}
+	text, err := guestData(data)
+	if err != nil {
+		return Guest{}, err
+	}
+	g, err := rooms.Enter(key, text, local)
+	return Guest{g}, roomError(err)
+}
+
+// Change replaces the data that others see of a guest.
+func (r Verbs) Change(c *api.Call, stream, name string, g Guest, data value.Value) error {
+	if _, _, _, err := r.find(c, stream, name, policy.Write); err != nil {
+		return err
+	}
+	text, err := guestData(data)
+	if err != nil {
+		return err
+	}
+	return roomError(g.Guest.Change(text))
+}
+
+// Next waits for the next event of the guest, as JSON text.
+func (g Guest) Next(ctx context.Context) ([]byte, error) {
+	text, err := g.Guest.Next(ctx)
+	return text, roomError(err)
+}
+
+func guestData(data value.Value) (json.RawMessage, error) {
+	if data.IsNull() {
+		return nil, nil
+	}
+	text := value.AppendJSON(nil, data)
+	if len(text) > maxGuestData {
+		return nil, api.Fail(api.BodyTooLarge, "the data of a guest has %d bytes; at most %d are possible", len(text), maxGuestData)
+	}
+	return text, nil
+}
+
+func roomError(err error) error {
+	switch {
+	case errors.Is(err, presence.ErrFull):
+		return api.Fail(api.Overloaded, "%v: come back when others have left, or go to another location", err)
+	case errors.Is(err, presence.ErrClosed):
+		return api.Fail(api.FabricNotFound, "%v", err)
+	}
+	return err
+}

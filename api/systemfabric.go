@@ -1,0 +1,41 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// systemPollInterval is the time between two checks for a tenant's fabric _system.
+const systemPollInterval = 20 * time.Millisecond
+
+// awaitSystemFabric waits for the fabric _system of a tenant, which reaches each location shortly after the tenant's record.
+func awaitSystemFabric(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fabric, error) {
+	tenant := c.Tenant
+	for {
+		if err := route(ctx, s, c, e); err != nil { // this location may have started to copy the fabric since the first check
+			return nil, err
+		}
+		f, err := s.planet.Fabric(tenant, SystemFabric)
+		if err == nil && f.Here() {
+			return f, nil
+		}
+		if _, tenantErr := s.tenancy().Get(tenant); tenantErr != nil {
+			return nil, cmp.Or(err, tenantErr)
+		}
+		if err := pauseForSystem(ctx, s, tenant); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// pauseForSystem waits between two checks for a tenant's fabric _system. It fails when ctx ends.
+func pauseForSystem(ctx context.Context, s *Service, tenant string) error {
+	if env.Sleep(ctx, s.clock, systemPollInterval) != nil {
+		return Fail(ReadOnly, "tenant %s is new at this location, and its fabric _system is still on the way", quote(tenant))
+	}
+	return nil
+}

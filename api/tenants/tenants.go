@@ -1,0 +1,128 @@
+// Package tenants has the verbs that create, change and remove tenants and their plans. Package metering enforces their limits.
+package tenants
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/signup"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Verbs has the verbs of tenants, their plans and sign-up.
+type Verbs struct{ service *api.Service }
+
+// Of returns the verbs of a location.
+func Of(s *api.Service) Verbs { return Verbs{s} }
+
+func (v Verbs) tenancy() access.Tenancy { return access.TenancyOf(v.service.Access()) }
+
+// Tenant describes an account of the planet; Change sets what is not nil.
+type (
+	Tenant = access.Tenant
+	Change = access.TenantChange
+)
+
+// Tenants lists all tenants for the planet's administrator. Other callers get their own tenant, without the operator's notes.
+func (v Verbs) Tenants(_ context.Context, c *api.Call) ([]Tenant, error) {
+	if c.Identity.Admin() {
+		out, err := v.tenancy().All()
+		return out, errcode.OrNil(err)
+	}
+	own, err := v.tenancy().Get(c.Tenant)
+	if c.Identity.User == access.EndUser {
+		own = Tenant{Name: own.Name, Active: own.Active}
+	}
+	own.Contact, own.Metadata = value.Object(), value.Object()
+	return []Tenant{own}, errcode.OrNil(err)
+}
+
+// Tenant describes a tenant to the planet's administrator.
+func (v Verbs) Tenant(_ context.Context, c *api.Call, name string) (Tenant, error) {
+	if err := c.RequirePlanetAdmin(); err != nil {
+		return Tenant{}, err
+	}
+	t, err := v.tenancy().Get(name)
+	return t, errcode.OrNil(err)
+}
+
+// CreateTenant creates a tenant with the user root and the fabric _system. The default name is derived from the e-mail address. A tenant may
+// use all locations, so the given ones are only validated.
+func (v Verbs) CreateTenant(ctx context.Context, c *api.Call, t Tenant, password string, locations []string) (Tenant, error) {
+	if err := c.RequirePlanetAdmin(); err != nil {
+		return t, err
+	}
+	if err := v.service.CheckLocations(locations); err != nil {
+		return t, err
+	}
+	return v.create(ctx, t, password)
+}
+
+// create creates the fabric before the record, so that a location which has the record also knows the fabric.
+func (v Verbs) create(ctx context.Context, t Tenant, password string) (Tenant, error) {
+	if t.Name == "" {
+		t.Name = access.TenantName(t.Email)
+	}
+	switch {
+	case password == "":
+		return t, api.Fail(api.BadParameter, "passwd is missing: the password of the tenant's user root")
+	case t.Email != "" && !signup.Plausible(t.Email):
+		return t, api.Fail(api.BadParameter, "email %s is not an e-mail address", errcode.Quote(t.Email))
+	}
+	if err := v.tenancy().CheckNew(&t); err != nil {
+		return t, api.AsError(err)
+	}
+	err := v.tenancy().Create(ctx, t, password, func() error {
+		if err := v.service.Planet().DropFabric(ctx, t.Name, ""); err != nil { // removes the remains of an earlier tenant with that name
+			return err
+		}
+		err := v.service.Planet().CreateFabric(ctx, t.Name, api.FabricSpec{Name: api.SystemFabric, Metadata: value.Object()})
+		if err != nil && api.AsError(err).Code == api.FabricExists { // another location is creating the same tenant
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return t, api.AsError(err)
+	}
+	t, err = v.tenancy().Get(t.Name)
+	return t, errcode.OrNil(err)
+}
+
+// ChangeTenant changes a tenant.
+func (v Verbs) ChangeTenant(ctx context.Context, c *api.Call, name string, change Change) (Tenant, error) {
+	if err := c.RequirePlanetAdmin(); err != nil {
+		return Tenant{}, err
+	}
+	t, err := v.tenancy().Change(ctx, name, change)
+	return t, errcode.OrNil(err)
+}
+
+// DropTenant removes a tenant with its fabrics, users and keys. It disables the credentials first, and can be repeated after a failure.
+func (v Verbs) DropTenant(ctx context.Context, c *api.Call, name string) error {
+	if err := c.RequirePlanetAdmin(); err != nil {
+		return err
+	}
+	if name == v.service.Access().Home() {
+		return api.Fail(api.Forbidden, "the planet's own tenant cannot be removed")
+	}
+	fabrics := v.service.Planet().ListFabrics(name)
+	inactive := false
+	_, err := v.tenancy().Change(ctx, name, Change{Active: &inactive})
+	if errors.Is(err, access.ErrTenantNotFound) { // another location may have created fabrics during the removal
+		return api.AsError(cmp.Or(v.tenancy().Vacate(name, func() error { return v.service.Planet().DropFabric(ctx, name, "") }), err))
+	}
+	if err != nil {
+		return api.AsError(err)
+	}
+	err = v.service.Planet().DropFabric(ctx, name, "")
+	if err == nil {
+		err = v.tenancy().Drop(ctx, name)
+	}
+	v.service.ForgetTenant(name, fabrics)
+	return errcode.OrNil(err)
+}

@@ -1,0 +1,43 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Ticket is a bearer token with limited rights in one fabric. Expires is in Unix seconds.
+type Ticket struct {
+	Text    string
+	Expires int64
+}
+
+// TicketRequest says what a ticket allows. Without roles it has the caller's rights in the fabric. Zero seconds select the default lifetime.
+type TicketRequest struct {
+	Roles      []string
+	Attributes value.Value
+	Seconds    int
+}
+
+// Ticket makes a ticket for the fabric of the call.
+func (s *Service) Ticket(ctx context.Context, c *Call, e *Envelope, w TicketRequest) (Ticket, error) {
+	if c.Tenant != c.Identity.Tenant {
+		return Ticket{}, Fail(Forbidden, "a ticket can only be created for a fabric of the caller's own tenant")
+	}
+	life := access.ScopeLife
+	if w.Seconds != 0 {
+		life = time.Duration(w.Seconds) * time.Second
+	}
+	scope := access.Scope{Fabric: c.FabricName, Roles: w.Roles, Attributes: w.Attributes}
+	authorization, err := e.ownAuthorization(ctx, s)
+	if err != nil {
+		return Ticket{}, err
+	}
+	if scope.Origin, err = s.endUsers.OriginOf(c.Fabric, &c.Identity, scope); err != nil {
+		return Ticket{}, AsError(err)
+	}
+	text, expires, err := s.access.Delegate(ctx, authorization, e.Local, scope, life)
+	return Ticket{text, expires.Unix()}, orNil(err)
+}

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/enduser"
+	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/query"
+)
+
+// The verbs in the packages above this one, such as api/functions and api/roles, are built from these parts.
+// A gateway must not use those that bypass the caller's rights; internal/lint lists them.
+
+// Access returns the users, keys and roles of all tenants.
+func (s *Service) Access() *access.Access { return s.access }
+
+// Planet returns the fabrics of all tenants.
+func (s *Service) Planet() Planet { return s.planet }
+
+// EndUserRegistry returns the issuers, tickets and revocations of all tenants.
+func (s *Service) EndUserRegistry() *enduser.Registry { return s.endUsers }
+
+// LimitsOf returns the limits of a tenant and of its queries.
+func (s *Service) LimitsOf(tenant string) (TenantLimits, query.Limits) {
+	return s.tenants.LimitsOf(tenant), s.queries.Limits()
+}
+
+// LoadRights sets the rights of a call that no request has begun.
+func (s *Service) LoadRights(c *Call) error { return s.entitle(c) }
+
+// CheckLocations refuses unknown and repeated names of locations.
+func (s *Service) CheckLocations(names []string) error { return knownLocations(s.planet, names) }
+
+// CheckName applies the rules for the names of collections to another kind of object. system allows a leading underscore.
+func CheckName(kind, name string, system bool) error { return checkName(kind, name, system) }
+
+// Observe adds writes that the reply shows to the caller's session.
+func (c *Call) Observe(v clock.Vector) { c.saw(v) }
+
+// ObserveDurable waits until the contents of a view are durable, and adds them to the caller's session.
+func (c *Call) ObserveDurable(ctx context.Context, v *fabric.View) error { return c.settle(ctx, v) }
+
+// Work returns the meter of the call's processor time.
+func (c *Call) Work() *metering.Work { return &c.work }
+
+// Strong reports whether the caller has asked for linearizable reads.
+func (c *Call) Strong() bool { return c.level.strong }
+
+// RequireRoot refuses callers other than the user root.
+func (c *Call) RequireRoot() error { return root(c) }
+
+// MayReadWorker reports whether the caller may read the code of a function, pipeline or saved query.
+func (c *Call) MayReadWorker(name string) bool { return readsWorker(c, name) }
+
+// CheckVisible refuses the name of a collection that is hidden from the caller.
+func (c *Call) CheckVisible(collection string) error { return c.open(collection) }
+
+// CheckExists is CheckVisible, and also refuses a collection that is missing. It accepts an empty name.
+func (c *Call) CheckExists(collection string) error { return c.known(collection) }
+
+// IsKeyValue reports whether the caller sees a key-value collection of this name.
+func (c *Call) IsKeyValue(collection string) bool { return c.keyValue(collection) == nil }

@@ -1,0 +1,74 @@
+package reply
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Translate turns an error of the function with this name into one of the catalogue.
+func Translate(err error, name string) error {
+	var thrown *quickjs.Error
+	switch {
+	case errors.Is(err, function.ErrNotFound):
+		return errcode.Fail(errcode.FunctionNotFound, "%s", errcode.Quote(name))
+	case errors.Is(err, function.ErrNoEarlierVersion):
+		return VersionNotFound("%s has no version before the one in use", errcode.Quote(name))
+	case errors.Is(err, function.ErrVersion):
+		return VersionNotFound("%s has no version of this name", errcode.Quote(name))
+	case errors.Is(err, function.ErrFull):
+		return errcode.Fail(errcode.BadParameter, "%v", err)
+	case errors.Is(err, sandbox.ErrLost), errors.Is(err, sandbox.ErrStart):
+		return errcode.Fail(errcode.Overloaded, "%v", err)
+	case errors.Is(err, sandbox.ErrClosed):
+		return errcode.Fail(errcode.ShuttingDown, "")
+	case !errors.As(err, &thrown):
+		return errcode.From(err)
+	case thrown.Reply != nil:
+		return Error(name, thrown).WithCause(err)
+	}
+	e := errcode.Fail(errcode.FunctionFailed, "%s: %s", name, thrown.Error())
+	if thrown.Reason == quickjs.Canceled {
+		e = errcode.Fail(errcode.DeadlineExceeded, "the function %s was stopped; Selvedge-Deadline gives it more time", errcode.Quote(name))
+	} else if entry := errcode.Lookup(errcode.Code(thrown.Code)); entry.Retry > 0 || entry.Code == errcode.WrongScope { // the caller can repeat or redirect the call
+		e = errcode.Fail(entry.Code, "%s: %s", name, thrown.Error())
+	}
+	e.MovedTo = thrown.MovedTo
+	return e.WithCause(err)
+}
+
+// VersionNotFound is the error of a missing version of a function that exists. Its code is that of a missing function, which clients rely on.
+func VersionNotFound(format string, args ...any) error {
+	e := errcode.Fail(errcode.FunctionNotFound, "")
+	e.Message = fmt.Sprintf(format, args...)
+	return e.WithHelp("GET /functions/NAME lists the versions.")
+}
+
+// Redact hides the data in the error of a function from callers who may
+// not read the function. Errors that the function's own code throws are not
+// redacted.
+func Redact(err error, name string, mayRead bool) error {
+	e := errcode.From(err)
+	var thrown *quickjs.Error
+	isThrown := errors.As(e.Unwrap(), &thrown)
+	switch {
+	case mayRead, isThrown && thrown.Code == "":
+		return e
+	case isThrown && errcode.Code(thrown.Code) == errcode.WrongScope:
+		return errcode.Fail(errcode.WrongScope, "%s: the function uses data outside the scope of the call: check the header %s", name, region.Header)
+	case !e.Undecided():
+		return errcode.Fail(errcode.FunctionFailed, "%s: an operation on the database failed; the log of the function has the cause", name).
+			WithHelp("Nothing was written. Only callers who may read the function get the cause: ask its author, who can catch the error and return a result for it.")
+	case !isThrown && e.Code != errcode.WriteConflict && fabric.CodeOf(e) == "":
+		return e // the error is about the call, and names no document
+	}
+	out := errcode.Fail(e.Code, "%s: an operation on the database could not finish; the log of the function has the cause", name)
+	out.RetryAfter, out.InDoubt = e.RetryAfter, e.InDoubt
+	return out.WithHelp("Repeat the call later, with the same `Idempotency-Key`.")
+}
