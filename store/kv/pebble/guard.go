@@ -124,7 +124,9 @@ func (g *guard) isManifest(name string) bool {
 
 // judge decides what the library is told about a failed operation on a file.
 func (g *guard) judge(name, op string, err error) error {
-	if err == nil || !g.ours(name) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
+	// An open store that cannot create a file has lost its folder or a log. The library would panic.
+	lost := g.armed.Load() && (op == "create" || op == "reuse")
+	if err == nil || !g.ours(name) || errors.Is(err, fs.ErrNotExist) && !lost || errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	if !g.armed.Load() {

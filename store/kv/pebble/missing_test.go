@@ -2,6 +2,7 @@ package pebble_test
 
 import (
 	"errors"
+	"os"
 	"path"
 	"strconv"
 	"strings"
@@ -174,4 +175,37 @@ func TestBackupNeedsItsEarlierLogs(t *testing.T) {
 	restored := open(t, "copy", small(source))
 	prefix(t, restored, 40, 40)
 	shut(t, restored)
+}
+
+func TestStoreDiesWhenItsFolderIsRemoved(t *testing.T) {
+	t.Parallel()
+	for _, flushes := range []int{0, 3} { // after some flushes the store reuses its logs
+		dir := t.TempDir()
+		db, err := pebble.Open(dir, pebble.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		write := func() error {
+			b := db.NewBatch()
+			b.Set([]byte("key"), []byte("value"))
+			pending, err := db.Apply(b)
+			if err != nil {
+				return err
+			}
+			return errors.Join(pending.Wait(), db.Compact([]byte("a"), []byte("z")))
+		}
+		for range flushes {
+			if err := write(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := os.Rename(dir, t.TempDir()+"/moved"); err != nil {
+			t.Fatal(err)
+		}
+		_ = write() // it goes to the open log, and then asks for the next one
+		if err := write(); !errors.Is(err, kv.ErrSync) || !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("after %d flushes: got %v, want a dead store", flushes, err)
+		}
+		_ = db.Close()
+	}
 }
