@@ -6,7 +6,8 @@
 //   - The lock is one strong document: only one location at a time, its home, may write it. Taking, renewing and checking the
 //     lock all write that document, so they fail with HomeUnreachable while the home is cut off.
 //   - A transaction that calls Lock.Fence commits only under the lock, whatever the clocks show.
-//   - Other steps of an apply rely on the lease: their context ends when a renewal fails, which is before the lease expires.
+//   - Other steps of an apply rely on the lease: their context ends when a renewal fails. That is before the lease expires,
+//     unless the commit that wrote the lease took more than nine seconds.
 //
 // # Shapes
 //
@@ -37,7 +38,8 @@ const Lease = 15 * time.Second
 
 const (
 	renewInterval = 3 * time.Second
-	renewTimeout  = 10 * time.Second // with renewInterval, less than Lease
+	renewTimeout  = 11 * time.Second // for two commits in a row; with renewInterval, less than Lease
+	minTimeout    = 3 * time.Second  // after a very slow commit, such as a large Store, the apply still gets a chance
 	maxAttempts   = 32
 	maxTxBytes    = 512 << 20 // above what the largest request can store
 )
@@ -58,8 +60,9 @@ type Lock struct {
 	cancel  context.CancelCauseFunc
 	stopped chan struct{} // closed when renewals have ended
 
-	mu    sync.Mutex // held during each write of the record, so that a renewal conflicts with none
-	ended bool       // Keep or Finish has decided what happens to the lock
+	mu         sync.Mutex    // held during each write of the record, so that a renewal conflicts with none
+	ended      bool          // Keep or Finish has decided what happens to the lock
+	lastCommit time.Duration // how long it took, which counts against the lease that it wrote
 }
 
 // Acquire takes the lock, or continues with the token of an earlier request, and renews it until Close. The returned context ends if
@@ -123,6 +126,7 @@ func (l *Lock) transact(ctx context.Context, do func(*fabric.Tx) error) error {
 		if err != nil {
 			return errcode.From(err)
 		}
+		began := l.request.Clock.Monotonic()
 		if err = do(tx); err == nil {
 			_, err = tx.Commit(ctx, fabric.TxCommit{})
 		} else {
@@ -130,6 +134,7 @@ func (l *Lock) transact(ctx context.Context, do func(*fabric.Tx) error) error {
 		}
 		_ = tx.Rollback() // it only releases memory
 		if err == nil {
+			l.lastCommit = l.request.Clock.Monotonic() - began
 			return nil
 		}
 		if fabric.CodeOf(err) != fabric.Conflict || attempt == maxAttempts {
@@ -155,7 +160,7 @@ func (l *Lock) updateInBackground(ctx context.Context, change func(*record)) err
 	if l.ended {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(renewTimeout-l.lastCommit, minTimeout))
 	defer cancel()
 	return l.transact(ctx, func(tx *fabric.Tx) error { return l.update(tx, change) })
 }

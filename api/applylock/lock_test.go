@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"reflect"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -21,13 +23,14 @@ type location struct {
 	*testing.T
 	fabric *fabric.Fabric
 	env    env.Env
+	store  *slowStore
 }
 
 func inLocation(t *testing.T, test func(*location)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &location{T: t, env: env.Real()}
+		l := &location{T: t, env: env.Real(), store: &slowStore{DB: memory.New(memory.Options{})}}
 		var err error
-		l.fabric, err = fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: l.env, Options: fabric.Options{Number: 1}})
+		l.fabric, err = fabric.Open(fabric.Config{Name: "shop", DB: l.store, Env: l.env, Options: fabric.Options{Number: 1}})
 		l.check(err)
 		defer func() { l.check(l.fabric.Close()) }()
 		l.check(l.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "shop", Name: "fra"}))
@@ -160,6 +163,45 @@ func TestStoredFormat(t *testing.T) {
 		store(reserved.Application, "lock", 2, `{}`)
 		if _, _, err := l.acquire(""); err == nil || errcode.From(err).Code != errcode.UpgradeNeeded {
 			l.Errorf("a newer format: %v", err)
+		}
+	})
+}
+
+// slowStore delays the sync of each batch.
+type slowStore struct {
+	kv.DB
+	delay atomic.Int64
+}
+
+func (s *slowStore) Apply(b kv.Batch) (kv.Pending, error) {
+	pending, err := s.DB.Apply(b)
+	return slowSync{pending, time.Now().Add(time.Duration(s.delay.Load()))}, err
+}
+
+type slowSync struct {
+	kv.Pending
+	until time.Time
+}
+
+func (s slowSync) Wait() error {
+	time.Sleep(time.Until(s.until))
+	return s.Pending.Wait()
+}
+
+func TestContextEndsWithinTheLeaseOfASlowCommit(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.lock("").Close() // creates the collections
+		l.store.delay.Store(int64(7 * time.Second))
+		began := time.Now()
+		lock, ctx, err := l.acquire("")
+		l.check(err)
+		defer lock.Close()
+		l.store.delay.Store(int64(Lease))
+		<-ctx.Done()
+		l.store.delay.Store(0)
+		if held := time.Since(began); held >= Lease {
+			l.Errorf("the context ended after %v", held)
 		}
 	})
 }
