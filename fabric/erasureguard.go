@@ -86,11 +86,17 @@ func (r *subjectRecords) failure() *Error {
 
 // withoutErased returns a valid batch without the messages of erased subjects, and how many are left.
 func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
+	batch, kept := withoutMessages(batch, func(key string) bool { return r.stateOfKey(key) == SubjectErased })
+	return batch, kept, r.failure()
+}
+
+// withoutMessages returns a batch without the messages whose keys match, and how many are left. The others keep their tags.
+func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 	var body, tags []byte
 	reader, m, kept := codec.ReadMessages(batch), codec.Message{}, 0
 	all := reader.Messages
 	for i := 0; reader.Next(&m); i++ {
-		if r.stateOfKey(string(m.Key)) != SubjectErased {
+		if !drop(string(m.Key)) {
 			body, tags = codec.AppendMessage(body, &m), messages.AppendTags(tags, kept, messages.SliceTags(reader.Producer.Name, i, 1))
 			kept++
 		}
@@ -98,7 +104,7 @@ func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
 	if kept < all {
 		batch = append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(tags)}, kept), body...)
 	}
-	return batch, kept, r.failure()
+	return batch, kept
 }
 
 // withoutErasedCopies returns the write of a table of parked messages without the copies of erased subjects.

@@ -47,7 +47,7 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 	for _, ch := range old.other {
 		left := 1
 		if ch.Kind == codec.Messages {
-			ch.Data, left = s.messages(ch.Data)
+			ch.Data, left = withoutMessages(ch.Data, s.closed)
 		} else if before := s.dropped; ch.Kind == codec.Points && s.points(&ch).Len() == 0 && s.dropped > before {
 			left = 0
 		}
@@ -57,20 +57,6 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 	}
 	old.other = kept
 	return refusal, len(old.docs)+len(old.other) == 0
-}
-
-func (s *subjectFilter) messages(batch []byte) (filtered []byte, left int) {
-	before := s.dropped
-	r, m := codec.ReadMessages(batch), codec.Message{}
-	for r.Next(&m) {
-		if !s.closed(string(m.Key)) {
-			filtered, left = codec.AppendMessage(filtered, &m), left+1
-		}
-	}
-	if s.dropped == before {
-		return batch, left
-	}
-	return append(codec.AppendMessagesHead(nil, codec.Producer{}, left), filtered...), left
 }
 
 // points returns the points of a change that name no closed subject.

@@ -1,6 +1,7 @@
 package subject
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -268,7 +270,9 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 		sent := evicted.Fabric.Seen().At(2)
 		w.check(evicted.write(anaOrder, `people eu:half {"region":"eu"}`))
 		w.check(evicted.write(ana2))
-		mixed := fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: codec.AppendMessagesHead(nil, codec.Producer{}, 2)}}}
+		tag := strings.Repeat("b", messages.TagBytes)
+		tags := codec.Producer{Name: messages.TagFormat + strings.Repeat("a", messages.TagBytes) + tag}
+		mixed := fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: codec.AppendMessagesHead(nil, tags, 2)}}}
 		for _, key := range []string{"eu:ana", "eu:ana2"} {
 			mixed.Messages[0].Batch = codec.AppendMessage(mixed.Messages[0].Batch, &codec.Message{Key: []byte(key), Payload: []byte("m")})
 			mixed.Writes = append(mixed.Writes, fabric.NewWrite(fabric.Insert, "p", "", w.parse(`{"of":"`+key+`","at":946684800000,"v":1}`)))
@@ -295,6 +299,15 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 		conflicts, _, err := w.eu.Fabric.Conflicts(ctx, "", "", 10)
 		if err != nil || len(conflicts) != 1 || conflicts[0].Key != "eu:half" || recommit.Dropped != 3 {
 			w.Fatalf("dropped %d; conflicts %+v, %v", recommit.Dropped, conflicts, err)
+		}
+		v, kept := w.eu.Fabric.View(), ""
+		coll, _ := v.Collection("s")
+		w.check(errors.Join(v.Batches(coll, 0, func(b fabric.Batch) bool {
+			kept += codec.ReadMessages(b.Data).Producer.Name
+			return true
+		}), v.Close()))
+		if kept != messages.TagFormat+tag {
+			w.Errorf("the remaining message has the tag %q", kept)
 		}
 		w.wantNotMoved("eu:ana2", "messages")
 		if r := w.erase("eu:ana2", true); fmt.Sprint(r.Regions[0].Evicted) != "[old]" {
