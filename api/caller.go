@@ -1,12 +1,8 @@
 package api
 
 import (
-	"fmt"
-
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/compute/function"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // RequireAdmin refuses callers who do not administer the fabric.
@@ -56,24 +52,5 @@ func (s *Service) RequireOwnerOrRoot(c *Call, h Holder) error {
 	return root(c)
 }
 
-// RunAs gives a call the identity and the rights of a function, until the caller calls restore.
-func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
-	if fn.RunAsCaller { // an action may have waited since its caller was checked
-		return func() {}, s.CheckRightsUnchanged(c)
-	}
-	identity, rights := c.Identity, c.Rights
-	scope := access.Scope{Fabric: parentName(c.FabricName), Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String("function " + fn.Name)})}
-	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true}
-	if c.Rights = nil; fn.Roles != nil {
-		if c.Rights, err = s.access.Rights(c.Identity, c.FabricName); err == nil {
-			err = s.states.bindMemberships(c)
-		}
-	}
-	c.Rights = effectiveRights(c, c.Rights)
-	restore = func() { c.Identity, c.Rights = identity, rights }
-	if err != nil {
-		restore()
-		return nil, fmt.Errorf("roles of the function %s: %w", fn.Name, err)
-	}
-	return restore, nil
-}
+// RequireRoot refuses callers other than the user root.
+func (c *Call) RequireRoot() error { return root(c) }

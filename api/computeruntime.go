@@ -1,12 +1,15 @@
 package api
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/udf"
 	"github.com/selvedge-db/selvedge/compute/action"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/requests"
@@ -14,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // FunctionRunner runs the code of functions.
@@ -67,4 +71,26 @@ func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 	}
 	return udf.NewResolver(udf.Config{Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, Rights: c.Rights, Nested: c.InFunction,
 		Runner: s.Compute.Runner, Log: s.Compute.Log(c.Tenant, c.FabricName), Clock: s.clock})
+}
+
+// RunAs gives a call the identity and the rights of a function, until the caller calls restore.
+func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
+	if fn.RunAsCaller { // an action may have waited since its caller was checked
+		return func() {}, s.CheckRightsUnchanged(c)
+	}
+	identity, rights := c.Identity, c.Rights
+	scope := access.Scope{Fabric: parentName(c.FabricName), Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String("function " + fn.Name)})}
+	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true}
+	if c.Rights = nil; fn.Roles != nil {
+		if c.Rights, err = s.access.Rights(c.Identity, c.FabricName); err == nil {
+			err = s.states.bindMemberships(c)
+		}
+	}
+	c.Rights = effectiveRights(c, c.Rights)
+	restore = func() { c.Identity, c.Rights = identity, rights }
+	if err != nil {
+		restore()
+		return nil, fmt.Errorf("roles of the function %s: %w", fn.Name, err)
+	}
+	return restore, nil
 }

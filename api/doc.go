@@ -1,6 +1,7 @@
 // Package api holds the verbs of Selvedge: one typed request and reply for
 // every operation, the same through every protocol. Gateways translate to
-// them and back and decide nothing.
+// them and back and decide nothing. The verbs of functions, pipelines, roles,
+// tenants and rooms build on these, and have packages of their own.
 //
 // # The way of a request
 //

@@ -17,28 +17,34 @@ type RequestDelivery = requests.Delivery
 
 // Worker has the verbs that functions and pipelines share, for one of them and one caller.
 type Worker struct {
-	Call *Call
-	Env  compute.Env
-	Find func(context.Context) (faults.Owner, []RequestDelivery, error) // reads its definition
+	call *Call
+	env  compute.Env
+	find FindWorker
 }
+
+// FindWorker reads the definition of a function or pipeline.
+type FindWorker func(context.Context) (faults.Owner, []RequestDelivery, error)
+
+// NewWorker returns the verbs for the function or pipeline that find reads.
+func NewWorker(env compute.Env, c *Call, find FindWorker) Worker { return Worker{c, env, find} }
 
 // Deliveries returns the latest attempts of this location to send the worker's requests, the newest first.
 func (w Worker) Deliveries(ctx context.Context) ([]RequestDelivery, error) {
-	_, list, err := w.Find(ctx)
+	_, list, err := w.find(ctx)
 	return list, err
 }
 
 // RetryFaults runs faults.Retry. It needs the right admin, because the retries run with the worker's rights and secrets.
 func (w Worker) RetryFaults(ctx context.Context, bounds FaultRange) (faults.Result, error) {
-	if err := w.Call.RequireAdmin(); err != nil {
+	if err := w.call.RequireAdmin(); err != nil {
 		return faults.Result{}, err
 	}
-	owner, _, err := w.Find(ctx)
+	owner, _, err := w.find(ctx)
 	if err != nil {
 		return faults.Result{}, err
 	}
-	result, err := faults.Retry(ctx, w.Env, owner, bounds)
-	w.Call.saw(w.Call.Fabric.Seen())
+	result, err := faults.Retry(ctx, w.env, owner, bounds)
+	w.call.saw(w.call.Fabric.Seen())
 	return result, err
 }
 

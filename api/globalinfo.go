@@ -20,7 +20,7 @@ type PartitionInfo struct {
 	BlockedReason string // why no location can handle it now; empty if one can
 
 	State pipelinerunner.Status // set by the verbs of pipelines
-	ID    string                // Partition.Name, which is stored
+	ID    string                // its stored name; Name shows a location in place of its number
 }
 
 // withGlobal adds the global subscriptions to a list of local ones: the one named only, or all when only is empty.

@@ -328,8 +328,8 @@ func hidesData(rights *policy.Rights, collection string) bool {
 	return collection != queryworker.Collection && collection != GraphsCollection && !rights.Collection(collection).SeesAll()
 }
 
-// RedactError is Call.RedactError within a transaction.
-func (j *joined) RedactError(err error) error {
+// redactError is Call.RedactError within a transaction.
+func (j *joined) redactError(err error) error {
 	if j.rights == nil {
 		return err
 	}

@@ -37,8 +37,8 @@ func openSignUp(s *Service, offer *SignUp) *signup.Mailer {
 // OffersSignUp reports whether this location offers sign-up.
 func (s *Service) OffersSignUp() bool { return s.signUp != nil }
 
-// SignUp returns the mailer of sign-ups and the plan of their tenants. It fails unless the location offers sign-up.
-func (s *Service) SignUp() (mailer *signup.Mailer, plan string, err error) {
+// SignUpMailer returns the mailer of sign-ups and the plan of their tenants. It fails unless the location offers sign-up.
+func (s *Service) SignUpMailer() (mailer *signup.Mailer, plan string, err error) {
 	if s.signUp == nil {
 		return nil, "", Fail(NotAvailable, "this location offers no sign-up: set sign-up.smtp in its configuration to a mail server")
 	}

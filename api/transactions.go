@@ -395,7 +395,7 @@ func (j *joined) write(w *fabric.Write) (WriteReply, error) {
 		if errors.As(err, &fe) && fe.Code == fabric.TooLarge && fe.Collection == "" {
 			return WriteReply{}, Wrap(TransactionTooLarge, fe)
 		}
-		return WriteReply{}, j.RedactError(err)
+		return WriteReply{}, j.redactError(err)
 	}
 	reply := WriteReply{Collection: w.Collection, Key: done.Key, Created: done.Old == nil}
 	if done.Old != nil {

@@ -49,9 +49,6 @@ func (c *Call) Work() *metering.Work { return &c.work }
 // Strong reports whether the caller has asked for linearizable reads.
 func (c *Call) Strong() bool { return c.level.strong }
 
-// RequireRoot refuses callers other than the user root.
-func (c *Call) RequireRoot() error { return root(c) }
-
 // MayReadWorker reports whether the caller may read the code of a function, pipeline or saved query.
 func (c *Call) MayReadWorker(name string) bool { return readsWorker(c, name) }
 

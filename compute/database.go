@@ -20,7 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Database has the operations on one fabric that involve rights, limits or metering. Package api implements it, and its errors are those of
+// Database has the operations on one fabric that involve rights, limits or metering. Package api/functions implements it, and its errors are those of
 // package errcode. Runners read the fabric directly.
 type Database interface {
 	consumer.Database

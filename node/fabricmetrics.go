@@ -142,13 +142,13 @@ func (s fabricScrape) collectFunctions(ctx context.Context) error {
 	if !s.call.Rights.Operation("listDeployments") || !s.call.Rights.Operation("getDeployment") {
 		return nil
 	}
-	functions := functions.Of(s.service)
-	all, err := functions.List(ctx, s.call)
+	verbs := functions.Of(s.service)
+	all, err := verbs.List(ctx, s.call)
 	if err != nil {
 		return err
 	}
 	for i := range all {
-		stats, err := functions.Stats(ctx, s.call, &all[i], false)
+		stats, err := verbs.Stats(ctx, s.call, &all[i], false)
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func CallEnv(s *api.Service, c *api.Call) compute.Env {
 
 // database implements compute.Database. It adds transactions, in which functions can run, to the verbs of background work.
 type database struct {
-	*api.Background
+	*api.RunnerVerbs
 	service *api.Service
 }
 

@@ -1,6 +1,6 @@
 // Package functions has the verbs of functions and their secrets, and the host that answers what their code asks of the database.
 // Transactions in JavaScript and migrations use the same host. It calls the verbs of package api, so code meets the same rights and limits
-// as a client. Package trigger runs functions in the background.
+// as a client. RunnerEnv gives the same access to the runners of triggers, pipelines and exports.
 package functions
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// Verbs has the verbs of functions: code in JavaScript that is stored in a fabric, and runs at its locations.
+// Verbs implements the operations on functions: code in JavaScript that is stored in a fabric, and runs at its locations.
 type Verbs struct{ service *api.Service }
 
 // Of returns the verbs of functions of a location.

@@ -47,7 +47,7 @@ func (h *functionHost) property(name string) ([]byte, error) {
 }
 
 // checkEventStream protects code that recognizes its timers by event.stream: it refuses a call with such an event, unless the caller
-// RequireAdmin the fabric.
+// administers the fabric.
 func checkEventStream(c *api.Call, fn *Deployment, event []byte) error {
 	if !bytes.Contains(event, []byte(trigger.TimersSuffix)) || c.RequireAdmin() == nil {
 		return nil

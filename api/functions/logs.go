@@ -6,7 +6,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/export"
-	"github.com/selvedge-db/selvedge/compute/faults"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/reply"
 	"github.com/selvedge-db/selvedge/compute/scope"
@@ -16,8 +15,8 @@ import (
 // LogLine is a line of the log of a function, or the error that ended a call.
 type LogLine = trigger.LogLine
 
-// FunctionCounts count the calls of a function since the location has started.
-type FunctionCounts = trigger.Counts
+// Counts count the calls of a function since the location has started.
+type Counts = trigger.Counts
 
 // Logs returns the last lines that a function has logged at this location after a number. If there is none, it waits up to wait for one.
 func (f Verbs) Logs(ctx context.Context, c *api.Call, name string, after uint64, limit int, wait time.Duration) ([]LogLine, error) {
@@ -43,7 +42,7 @@ func (f Verbs) Logs(ctx context.Context, c *api.Call, name string, after uint64,
 
 // Stats describe the work of a function at this location.
 type Stats struct {
-	FunctionCounts
+	Counts
 	Backlog       int64               // unhandled messages of its stream, across all locations
 	Partitions    []api.PartitionInfo // the partitions of its subscription, and where they are handled
 	FaultMessages int64               // messages in its fault stream, from all locations
@@ -54,7 +53,7 @@ type Stats struct {
 // Stats returns the statistics of a function. The backlog is optional,
 // because it takes time to count and is the same at all locations.
 func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog bool) (Stats, error) {
-	out := Stats{FunctionCounts: f.service.Compute.Log(c.Tenant, c.FabricName).Counts(fn.Name)}
+	out := Stats{Counts: f.service.Compute.Log(c.Tenant, c.FabricName).Counts(fn.Name)}
 	out.BlockedReason = f.service.Exports.Blocked(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
 	out.FaultMessages = api.CountFaults(c, fn.Name+trigger.FaultsSuffix)
 	out.Connections = f.service.Compute.Log(c.Tenant, c.FabricName).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
@@ -97,21 +96,4 @@ func (f Verbs) Backlog(ctx context.Context, c *api.Call, name string) Backlog {
 		return Backlog{}
 	}
 	return Backlog{fn.Stream, stats.Backlog}
-}
-
-// Worker returns the verbs for the faults and requests of a function.
-func Worker(s *api.Service, c *api.Call, name string) api.Worker {
-	env := CallEnv(s, c)
-	return api.Worker{Call: c, Env: env, Find: func(ctx context.Context) (faults.Owner, []api.RequestDelivery, error) {
-		fn, err := function.Find(ctx, c.Fabric, name)
-		if err != nil {
-			return faults.Owner{}, nil, reply.Translate(err, name)
-		}
-		if _, own := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !own && fn.Stream != "" {
-			if _, err := scope.Locate(c.Fabric, fn.Stream); err != nil {
-				return faults.Owner{}, nil, err
-			}
-		}
-		return trigger.FaultOwner(env, &fn), trigger.Deliveries(env, &fn), nil
-	}}
 }

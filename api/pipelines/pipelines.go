@@ -26,7 +26,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Verbs has the verbs of pipelines: programs in a streaming SQL that read streams, and write streams and collections.
+// Verbs implements the operations on pipelines: programs in a streaming SQL that read streams, and write streams and collections.
 type Verbs struct{ service *api.Service }
 
 // Of returns the pipeline verbs of a location.
@@ -242,7 +242,7 @@ func (p Verbs) unsubscribe(ctx context.Context, c *api.Call, name, subscribed st
 // Worker returns the verbs for the faults and requests of a pipeline.
 func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 	env := functions.CallEnv(s, c)
-	return api.Worker{Call: c, Env: env, Find: func(context.Context) (faults.Owner, []api.RequestDelivery, error) {
+	return api.NewWorker(env, c, func(context.Context) (faults.Owner, []api.RequestDelivery, error) {
 		d, err := findPipeline(c, name)
 		if err != nil {
 			return faults.Owner{}, nil, err
@@ -251,5 +251,5 @@ func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 			return faults.Owner{}, nil, api.Fail(api.WrongScope, "the pipeline %s runs in regions: name one in the header %s", errcode.Quote(name), region.Header)
 		}
 		return d.FaultOwner(), d.Deliveries(env), nil
-	}}
+	})
 }

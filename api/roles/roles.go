@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Verbs has the verbs of roles, access levels and attributes.
+// Verbs implements the operations on roles, access levels and attributes.
 type Verbs struct{ service *api.Service }
 
 // Of returns the verbs of a location.

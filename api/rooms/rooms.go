@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Verbs has the verbs of rooms, which list connected clients and relay messages without storing them. A room belongs to a
+// Verbs implements the operations on rooms, which list connected clients and relay messages without storing them. A room belongs to a
 // stream, has its rights, and exists while it has guests, as its clients are called. The rooms of a local stream are local.
 type Verbs struct{ service *api.Service }
 

@@ -18,7 +18,7 @@ const minPasswordBytes = 8
 
 // RequestSignUp mails a link that creates a tenant. Its result does not reveal whether the address has an account.
 func (v Verbs) RequestSignUp(email, caller string) error {
-	mailer, _, err := v.service.SignUp()
+	mailer, _, err := v.service.SignUpMailer()
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ const maxNameAttempts = 100
 
 // ConfirmSignUp creates the tenant for a link and signs its root user in.
 func (v Verbs) ConfirmSignUp(ctx context.Context, link, password string) (token string, id access.Identity, err error) {
-	_, plan, err := v.service.SignUp()
+	_, plan, err := v.service.SignUpMailer()
 	if err != nil {
 		return "", id, err
 	}

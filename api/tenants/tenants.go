@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Verbs has the verbs of tenants, their plans and sign-up.
+// Verbs implements the operations on tenants, their plans and sign-up.
 type Verbs struct{ service *api.Service }
 
 // Of returns the verbs of a location.
@@ -27,8 +27,8 @@ type (
 	Change = access.TenantChange
 )
 
-// Tenants lists all tenants for the planet's administrator. Other callers get their own tenant, without the operator's notes.
-func (v Verbs) Tenants(_ context.Context, c *api.Call) ([]Tenant, error) {
+// List lists all tenants for the planet's administrator. Other callers get their own tenant, without the operator's notes.
+func (v Verbs) List(_ context.Context, c *api.Call) ([]Tenant, error) {
 	if c.Identity.Admin() {
 		out, err := v.tenancy().All()
 		return out, errcode.OrNil(err)
@@ -41,8 +41,8 @@ func (v Verbs) Tenants(_ context.Context, c *api.Call) ([]Tenant, error) {
 	return []Tenant{own}, errcode.OrNil(err)
 }
 
-// Tenant describes a tenant to the planet's administrator.
-func (v Verbs) Tenant(_ context.Context, c *api.Call, name string) (Tenant, error) {
+// Get describes a tenant to the planet's administrator.
+func (v Verbs) Get(_ context.Context, c *api.Call, name string) (Tenant, error) {
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return Tenant{}, err
 	}
@@ -50,9 +50,9 @@ func (v Verbs) Tenant(_ context.Context, c *api.Call, name string) (Tenant, erro
 	return t, errcode.OrNil(err)
 }
 
-// CreateTenant creates a tenant with the user root and the fabric _system. The default name is derived from the e-mail address. A tenant may
+// Create creates a tenant with the user root and the fabric _system. The default name is derived from the e-mail address. A tenant may
 // use all locations, so the given ones are only validated.
-func (v Verbs) CreateTenant(ctx context.Context, c *api.Call, t Tenant, password string, locations []string) (Tenant, error) {
+func (v Verbs) Create(ctx context.Context, c *api.Call, t Tenant, password string, locations []string) (Tenant, error) {
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return t, err
 	}
@@ -93,8 +93,8 @@ func (v Verbs) create(ctx context.Context, t Tenant, password string) (Tenant, e
 	return t, errcode.OrNil(err)
 }
 
-// ChangeTenant changes a tenant.
-func (v Verbs) ChangeTenant(ctx context.Context, c *api.Call, name string, change Change) (Tenant, error) {
+// Change changes a tenant.
+func (v Verbs) Change(ctx context.Context, c *api.Call, name string, change Change) (Tenant, error) {
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return Tenant{}, err
 	}
@@ -102,8 +102,8 @@ func (v Verbs) ChangeTenant(ctx context.Context, c *api.Call, name string, chang
 	return t, errcode.OrNil(err)
 }
 
-// DropTenant removes a tenant with its fabrics, users and keys. It disables the credentials first, and can be repeated after a failure.
-func (v Verbs) DropTenant(ctx context.Context, c *api.Call, name string) error {
+// Drop removes a tenant with its fabrics, users and keys. It disables the credentials first, and can be repeated after a failure.
+func (v Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return err
 	}

@@ -1,6 +1,6 @@
 // Package binding declares what functions can use besides their event: the methods that a host answers.
 //
-// The engine builds its JavaScript objects from these declarations, package api checks
+// The engine builds its JavaScript objects from these declarations, package api/functions checks
 // arguments against them, and the reference page and the TypeScript types are generated from
 // them.
 package binding

@@ -10,7 +10,7 @@
 //
 // # Shapes
 //
-// Two system collections hold five kinds of documents. A third collection holds the results of calls, which package api
+// Two system collections hold five kinds of documents. A third collection holds the results of calls, which package api/functions
 // reads and writes:
 //
 //	_functions/NAME              {use: "VERSION SINCE CREATED"}

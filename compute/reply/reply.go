@@ -1,4 +1,5 @@
-// Package reply turns what a function returns or throws into an HTTP reply. It lets no header through that affects other pages of the server.
+// Package reply turns what a function returns or throws into an HTTP reply or an error of the catalogue.
+// It lets no header through that affects other pages of the server.
 package reply
 
 import (

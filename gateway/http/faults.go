@@ -10,11 +10,11 @@ import (
 
 // workerRoutes has the handlers that functions and pipelines share.
 type workerRoutes struct {
-	find func(s *api.Service, c *api.Call, name string) api.Worker
+	newWorker func(s *api.Service, c *api.Call, name string) api.Worker
 }
 
 func (r workerRoutes) worker(q *request) api.Worker {
-	return r.find(q.server.service, &q.call, q.path.at(1))
+	return r.newWorker(q.server.service, &q.call, q.path.at(1))
 }
 
 func (r workerRoutes) retryFaults(q *request) error {

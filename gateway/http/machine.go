@@ -76,7 +76,7 @@ func (q *request) getDatacenter() error {
 func (q *request) getTenantDatacenters() error {
 	tenant := q.path.at(2)
 	if q.call.Identity.Admin() {
-		if _, err := tenants.Of(q.server.service).Tenant(q.ctx, &q.call, tenant); err != nil {
+		if _, err := tenants.Of(q.server.service).Get(q.ctx, &q.call, tenant); err != nil {
 			return err
 		}
 	} else if tenant != q.call.Tenant {

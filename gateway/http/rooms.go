@@ -56,8 +56,8 @@ func (q *request) enterRoom() error {
 	if err != nil {
 		return err
 	}
-	rooms := rooms.Of(q.server.service)
-	guest, err := rooms.Enter(&q.call, q.path.at(1), q.path.at(3), data)
+	verbs := rooms.Of(q.server.service)
+	guest, err := verbs.Enter(&q.call, q.path.at(1), q.path.at(3), data)
 	if err != nil {
 		return err
 	}
@@ -117,15 +117,15 @@ func (q *request) handleRoomFrame(ctx context.Context, guest rooms.Guest, text [
 	if !hasMessage && !hasData {
 		return api.Fail(api.BadParameter, "want an object with message or data")
 	}
-	rooms := rooms.Of(q.server.service)
+	verbs := rooms.Of(q.server.service)
 	return q.socketWrite(ctx, func(_ context.Context, r *api.Request) error {
 		if hasData {
-			if err := rooms.Change(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {
+			if err := verbs.Change(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {
 				return err
 			}
 		}
 		return r.DoNested(operation.Find("sayInRoom"), q.path.at(1), func() error {
-			return rooms.Say(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
+			return verbs.Say(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
 		})
 	})
 }

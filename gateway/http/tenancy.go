@@ -31,7 +31,7 @@ func (q *request) tenant(status int, t *tenants.Tenant, err error) error {
 }
 
 func (q *request) listTenants() error {
-	all, err := tenants.Of(q.server.service).Tenants(q.ctx, &q.call)
+	all, err := tenants.Of(q.server.service).List(q.ctx, &q.call)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (q *request) listTenants() error {
 }
 
 func (q *request) getTenant() error {
-	t, err := tenants.Of(q.server.service).Tenant(q.ctx, &q.call, q.path.at(1))
+	t, err := tenants.Of(q.server.service).Get(q.ctx, &q.call, q.path.at(1))
 	return q.tenant(http.StatusOK, &t, err)
 }
 
@@ -64,7 +64,7 @@ func (q *request) createTenant() error {
 	if f.err != nil {
 		return f.err
 	}
-	t, err = tenants.Of(q.server.service).CreateTenant(q.ctx, &q.call, t, password, locations)
+	t, err = tenants.Of(q.server.service).Create(q.ctx, &q.call, t, password, locations)
 	return q.tenant(http.StatusCreated, &t, err)
 }
 
@@ -115,13 +115,13 @@ func (q *request) updateTenant() error {
 	if f.err != nil {
 		return f.err
 	}
-	t, err := tenants.Of(q.server.service).ChangeTenant(q.ctx, &q.call, q.path.at(1), c)
+	t, err := tenants.Of(q.server.service).Change(q.ctx, &q.call, q.path.at(1), c)
 	return q.tenant(http.StatusOK, &t, err)
 }
 
 func (q *request) removeTenant() error {
 	name := q.path.at(1)
-	if err := tenants.Of(q.server.service).DropTenant(q.ctx, &q.call, name); err != nil {
+	if err := tenants.Of(q.server.service).Drop(q.ctx, &q.call, name); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str("tenant", name), member("result", value.Bool(true)))

@@ -140,6 +140,8 @@ func measures(t *Tree) (out []measure) {
 		case "api":
 			out = append(out, measureAPIGoroutines(p)...)
 			out = append(out, measureAPILines(p))
+		case "api/functions", "api/pipelines", "api/roles", "api/rooms", "api/tenants":
+			out = append(out, measureAPIGoroutines(p)...)
 		case "fabric":
 			out = append(out, measureFabricFunctions(p))
 		}

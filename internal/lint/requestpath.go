@@ -8,7 +8,8 @@ import (
 func skipsAuthorisation(name string) bool {
 	switch name {
 	case "Begin", "Access", "Planet", "EndUserRegistry", "LoadRights", "RunAs", "RunTx", "Tx", "ForRunners", "RunnerEnv", "CallEnv",
-		"PublishUnchecked", "DescribeGlobal", "RemoveGlobal", "ForgetTenant":
+		"PublishUnchecked", "DescribeGlobal", "RemoveGlobal", "ForgetTenant", "SinkQuery", "RunSinkQuery", "SignUpMailer", "LimitsOf", "CheckGrowth",
+		"Synchronize", "CheckSecrets":
 		return true
 	}
 	return false
@@ -22,6 +23,9 @@ func checkRequestPath(t *Tree) (out []Finding) {
 				continue
 			}
 			ast.Inspect(f.AST, func(n ast.Node) bool {
+				if s, ok := n.(*ast.SelectorExpr); ok && (s.Sel.Name == "Compute" || s.Sel.Name == "Exports" || s.Sel.Name == "InFunction") {
+					out = append(out, Finding{"calls", t.place(s.Pos()), "the field " + s.Sel.Name + " is for verbs; use api.Service.Do or Open"})
+				}
 				call, ok := n.(*ast.CallExpr)
 				if !ok {
 					return true

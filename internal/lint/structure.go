@@ -100,7 +100,7 @@ func subjectOf(d *ast.FuncDecl) string {
 	return ""
 }
 
-// measureAPIGoroutines counts the goroutines that each file of package api starts. Only bulk requests and transactions may
+// measureAPIGoroutines counts the goroutines that each file of a package of verbs starts. Only bulk requests and transactions may
 // start any: background work belongs below api, where the simulator can drive it.
 func measureAPIGoroutines(p *Package) (out []measure) {
 	started := map[string]int{}

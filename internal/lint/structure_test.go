@@ -25,6 +25,7 @@ func TestStructureLimits(t *testing.T) {
 		{"goroutine in api", "api/x.go", "func f() { go f() }", "", "goroutines api/x.go has 1"},
 		{"wait group in api", "api/x.go", "func f() { wg.Go(f) }", "", "goroutines api/x.go has 1"},
 		{"goroutine of a bulk request", "api/bulkchunks.go", "func f() { go f() }", "", ""},
+		{"goroutine above api", "api/functions/x.go", "func f() { go f() }", "", "goroutines api/functions/x.go has 1"},
 		{"goroutine below api", "api/audit/x.go", "func f() { go f() }", "", ""},
 		{"lines of api", "api/x.go", strings.Repeat("//\n", maxAPILines), "", "package api has"},
 		{"functions of fabric", "fabric/x.go", functions + "func f(*Core) {}", "", ""},

@@ -17,32 +17,32 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Background is the part of compute.Database that runs no code. It uses the verbs of clients, so that runners meet the same checks and limits.
-type Background struct {
+// RunnerVerbs is the part of compute.Database that runs no code. It uses the verbs of clients, so that runners meet the same checks and limits.
+type RunnerVerbs struct {
 	service      *Service
 	tenant, name string
 	fabric       *fabric.Fabric
 }
 
 // ForRunners returns the verbs for the runners of a fabric.
-func (s *Service) ForRunners(tenant, name string, f *fabric.Fabric) *Background {
-	return &Background{s, tenant, name, f}
+func (s *Service) ForRunners(tenant, name string, f *fabric.Fabric) *RunnerVerbs {
+	return &RunnerVerbs{s, tenant, name, f}
 }
 
 // runnerTxTimeout limits a transaction of a runner. A batch of messages that exceeds it is split.
 const runnerTxTimeout = 100 * time.Second
 
 // Call returns a call of the location itself, which has all rights in the fabric and owns the subscription, if one is named.
-func (b *Background) Call(subscription string) *Call {
-	return &Call{Identity: access.Identity{Tenant: b.tenant, User: access.RootUser}, Tenant: b.tenant, FabricName: b.name, Fabric: b.fabric,
+func (r *RunnerVerbs) Call(subscription string) *Call {
+	return &Call{Identity: access.Identity{Tenant: r.tenant, User: access.RootUser}, Tenant: r.tenant, FabricName: r.name, Fabric: r.fabric,
 		OwnSubscription: subscription}
 }
 
 // Admit runs do as one request of the tenant.
-func (b *Background) Admit(ctx context.Context, options compute.TxOptions, do func(context.Context, *Call, stream.Acks) error) error {
+func (r *RunnerVerbs) Admit(ctx context.Context, options compute.TxOptions, do func(context.Context, *Call, stream.Acks) error) error {
 	ctx, cancel := context.WithTimeout(ctx, runnerTxTimeout)
 	defer cancel()
-	s, c := b.service, b.Call("")
+	s, c := r.service, r.Call("")
 	defer s.tenants.End(&c.work)
 	if err := s.tenants.Begin(ctx, &c.work, c.Tenant, operation.Queries); err != nil {
 		return limitError(c, err)
@@ -57,16 +57,16 @@ func (b *Background) Admit(ctx context.Context, options compute.TxOptions, do fu
 }
 
 // Publish implements compute.Database.
-func (b *Background) Publish(ctx context.Context, stream string, messages []consumer.Message) error {
-	_, err := StreamsOf(b.service).Publish(ctx, b.Call(""), stream, RunnerMessages(messages))
+func (r *RunnerVerbs) Publish(ctx context.Context, stream string, messages []consumer.Message) error {
+	_, err := StreamsOf(r.service).Publish(ctx, r.Call(""), stream, RunnerMessages(messages))
 	return err
 }
 
 // PublishWith implements compute.Database.
-func (b *Background) PublishWith(ctx context.Context, writes []fabric.Write, to string, messages []consumer.Message) error {
+func (r *RunnerVerbs) PublishWith(ctx context.Context, writes []fabric.Write, to string, messages []consumer.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, runnerTxTimeout)
 	defer cancel()
-	s, c := b.service, b.Call("")
+	s, c := r.service, r.Call("")
 	defer s.tenants.End(&c.work)
 	if err := s.tenants.Begin(ctx, &c.work, c.Tenant, operation.Queries); err != nil {
 		return limitError(c, err)
@@ -83,30 +83,30 @@ func (b *Background) PublishWith(ctx context.Context, writes []fabric.Write, to 
 }
 
 // Subscribe implements compute.Database.
-func (b *Background) Subscribe(ctx context.Context, stream, subscription, from string) error {
+func (r *RunnerVerbs) Subscribe(ctx context.Context, stream, subscription, from string) error {
 	spec := SubscriptionSpec{Type: "shared"}
-	if coll, ok := b.fabric.Collection(stream); ok && !coll.Local {
+	if coll, ok := r.fabric.Collection(stream); ok && !coll.Local {
 		spec.Scope = ScopeGlobal
 	}
-	_, err := StreamsOf(b.service).Subscribe(ctx, b.Call(subscription), stream, subscription, from, spec)
+	_, err := StreamsOf(r.service).Subscribe(ctx, r.Call(subscription), stream, subscription, from, spec)
 	return err
 }
 
 // Unsubscribe implements compute.Database.
-func (b *Background) Unsubscribe(ctx context.Context, stream, subscription string) error {
-	_, err := StreamsOf(b.service).Unsubscribe(ctx, b.Call(subscription), stream, subscription)
+func (r *RunnerVerbs) Unsubscribe(ctx context.Context, stream, subscription string) error {
+	_, err := StreamsOf(r.service).Unsubscribe(ctx, r.Call(subscription), stream, subscription)
 	return errcode.Ignore(errcode.Ignore(err, CollectionNotFound), CollectionType) // dropping a stream drops its subscriptions, and other collections have none
 }
 
 // Backlog implements compute.Database.
-func (b *Background) Backlog(ctx context.Context, stream, subscription string) (int64, error) {
-	info, err := StreamsOf(b.service).Subscription(ctx, b.Call(subscription), stream, subscription)
+func (r *RunnerVerbs) Backlog(ctx context.Context, stream, subscription string) (int64, error) {
+	info, err := StreamsOf(r.service).Subscription(ctx, r.Call(subscription), stream, subscription)
 	return info.Backlog, err
 }
 
 // AwaitSecondCopy implements compute.Database.
-func (b *Background) AwaitSecondCopy(ctx context.Context, commits clock.Vector) error {
-	return b.service.awaitSecondCopy(ctx, b.tenant, b.name, b.fabric, commits)
+func (r *RunnerVerbs) AwaitSecondCopy(ctx context.Context, commits clock.Vector) error {
+	return r.service.awaitSecondCopy(ctx, r.tenant, r.name, r.fabric, commits)
 }
 
 func (s *Service) awaitSecondCopy(ctx context.Context, tenant, name string, f *fabric.Fabric, commits clock.Vector) error {
@@ -115,16 +115,16 @@ func (s *Service) awaitSecondCopy(ctx context.Context, tenant, name string, f *f
 }
 
 // CheckStorage implements compute.Database.
-func (b *Background) CheckStorage(ctx context.Context) error {
-	c := b.Call("")
-	b.service.tenants.BeginBackground(ctx, &c.work, b.tenant)
-	defer b.service.tenants.End(&c.work)
+func (r *RunnerVerbs) CheckStorage(ctx context.Context) error {
+	c := r.Call("")
+	r.service.tenants.BeginBackground(ctx, &c.work, r.tenant)
+	defer r.service.tenants.End(&c.work)
 	return c.CheckStorage()
 }
 
 // Turn implements compute.Database.
-func (b *Background) Turn(ctx context.Context) (rows.Turn, func(time.Duration)) {
-	return UpkeepTurn(ctx, b.service, b.tenant)
+func (r *RunnerVerbs) Turn(ctx context.Context) (rows.Turn, func(time.Duration)) {
+	return UpkeepTurn(ctx, r.service, r.tenant)
 }
 
 // RunnerMessages converts the messages of a runner for Streams.Publish.

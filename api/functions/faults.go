@@ -1,0 +1,29 @@
+package functions
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/faults"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+)
+
+// Worker returns the verbs for the faults and requests of a function.
+func Worker(s *api.Service, c *api.Call, name string) api.Worker {
+	env := CallEnv(s, c)
+	return api.NewWorker(env, c, func(ctx context.Context) (faults.Owner, []api.RequestDelivery, error) {
+		fn, err := function.Find(ctx, c.Fabric, name)
+		if err != nil {
+			return faults.Owner{}, nil, reply.Translate(err, name)
+		}
+		if _, own := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !own && fn.Stream != "" {
+			if _, err := scope.Locate(c.Fabric, fn.Stream); err != nil {
+				return faults.Owner{}, nil, err
+			}
+		}
+		return trigger.FaultOwner(env, &fn), trigger.Deliveries(env, &fn), nil
+	})
+}
