@@ -40,7 +40,7 @@ type Database interface {
 	AwaitSecondCopy(ctx context.Context, commits clock.Vector) error
 	// CheckStorage fails while the tenant has used up its storage.
 	CheckStorage(ctx context.Context) error
-	// Turn waits for the tenant's share of the processor, for work outside of Transact. When it is done, the caller passes to
+	// Turn waits for a CPU slot of the tenant, for work outside of Transact. When it is done, the caller passes to
 	// end the time that it has already charged through the turn.
 	Turn(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
 }
@@ -70,10 +70,10 @@ type Invocation struct {
 	Event   []byte      // JSON
 	Trigger value.Value // the value that the function sees as its trigger property
 	Depth   int         // of the messages that the function publishes; see consumer.Depth
-	Subject string      // the data subject of the message; may be empty
+	Subject string      // the person whom the message is about, for erasure; may be empty
 }
 
-// Env is what the runners of one fabric work with.
+// Env holds the dependencies of the runners of one fabric.
 type Env struct {
 	Fabric     *fabric.Fabric
 	Tenant     string

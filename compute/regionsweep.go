@@ -15,7 +15,7 @@ import (
 const sweepMargin = 10 * time.Second
 
 // SweepRegion removes the subscriptions of a region that no definition needs. It first waits until this location has all earlier
-// definitions, because a subscription can arrive before its own. It also waits until all members know of the drop, because one that does
+// definitions, because a subscription can arrive before its definition. It also waits until all locations know of the drop, because one that does
 // not would declare the subscription again and repeat its messages.
 func (e Env) SweepRegion(ctx context.Context, obsolete func() ([]SubscriptionID, error), remove func(context.Context, SubscriptionID) error) error {
 	candidates, err := obsolete()

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Use is what a function or pipeline does with an Endpoint.
+// Use is what a worker (a function or pipeline) does with an Endpoint.
 type Use string
 
 // The uses.
@@ -46,7 +46,7 @@ func HideCounts(connections []Connection, visible func(name string) bool) {
 
 // Bounds of a Traffic.
 const (
-	maxTrafficWorkers   = 2000 // with this many, most have been dropped
+	maxTrafficWorkers   = 2000 // at this size most entries belong to dropped workers, so all counts are reset
 	maxTrafficEndpoints = 256  // of one worker
 )
 

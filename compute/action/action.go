@@ -1,11 +1,11 @@
-// Package action is the host of actions: functions that run several transactions and wait for other servers between them.
-// The other half is action.js of package quickjs.
+// Package action answers the host calls of actions: user functions that run several transactions and wait for other servers between them.
+// The JavaScript side is action.js of package quickjs.
 //
 // # Guarantees
 //
 //   - A conflict repeats one transaction, never the action.
 //   - An action that waits has no open transaction.
-//   - Requests go to granted hosts and allowed addresses only, and end with their action. A trial sends none.
+//   - Requests go to granted hosts and allowed addresses only, and end with their action. A trial (a dry run) sends none.
 //   - A Registry bounds the number and the memory of the actions of each tenant, and runs calls with the same id one after another.
 package action
 
@@ -24,7 +24,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// ID returns the id of a call: a UUID of version 8 that follows from its parts.
+// ID returns the id of a call: a UUID of version 8 that is a hash of the parts.
 func ID(parts ...string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	sum[6], sum[8] = sum[6]&0x0f|0x80, sum[8]&0x3f|0x80
@@ -38,7 +38,7 @@ type Config struct {
 	Sender     *requests.Sender
 	Clock      env.Clock
 	Transact   Transact
-	// Wait runs a function that only waits, without the tenant's turn on the processor.
+	// Wait runs a blocking function, and releases the tenant's CPU slot meanwhile.
 	Wait func(context.Context, func())
 	// RecordFetch is set for a trial. It gets the arguments of each fetch, which then fails. Timers of a trial fire without delay.
 	RecordFetch func(arguments []byte) error
@@ -52,7 +52,7 @@ type Call struct {
 	cancel   context.CancelCauseFunc
 	ended    chan struct{}
 	bytes    int          // reserved memory; the mutex of the registry guards it
-	instance int          // the part of bytes that is the engine's
+	instance int          // the part of bytes that the JavaScript instance takes
 	open     *transaction // nil between transactions
 
 	fetched     int
@@ -73,7 +73,7 @@ func (c *Call) Close() {
 	c.registry.remove(c)
 }
 
-// Finish takes the error with which the code has ended, and returns it with the reason for a stop. No transaction is open afterwards.
+// Finish rolls back any open transaction. It returns err, the error of the JavaScript code, or the reason if the action was stopped.
 func (c *Call) Finish(err error) error {
 	c.abandon()
 	cause := context.Cause(c.ctx)
@@ -100,7 +100,7 @@ func (c *Call) Ask(method string, arguments []byte) []byte {
 	return answer
 }
 
-// parameters are those of all host calls of this package.
+// parameters is the union of the arguments of the host calls that dispatch decodes.
 type parameters struct {
 	requests.Fetch
 	ID           int

@@ -152,7 +152,7 @@ func (r *reservation) grow(bytes int) error {
 	return err
 }
 
-// Write counts a part of a body.
+// Write reserves memory for a chunk of the response body.
 func (r *reservation) Write(part []byte) (int, error) { return len(part), r.grow(len(part)) }
 
 func (r *reservation) free() { r.call.registry.reserve(r.call, -r.bytes) }

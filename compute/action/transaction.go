@@ -12,7 +12,7 @@ import (
 // Tx is one attempt of a transaction.
 type Tx struct {
 	Ask     func(method string, arguments []byte) []byte // see quickjs.Host
-	Pending func(text string) bool                       // reports whether a text has a revision that only the commit decides
+	Pending func(text string) bool                       // reports whether text contains a placeholder revision, which the commit replaces
 }
 
 // Transact runs do in a transaction, commits it unless do fails, and runs do again after a conflict. revise puts the committed
@@ -26,7 +26,7 @@ type transaction struct {
 
 	attempt     Tx
 	commit      bool   // how the attempt is to end
-	placeholder string // stands for the commit's stamp in answers of the attempt; empty if none had it
+	placeholder string // stands for the commit timestamp in revisions; empty if no answer of this attempt contained it
 	revise      func([]byte) []byte
 	err         error
 }
@@ -37,7 +37,7 @@ func (c *Call) askDatabase(method string, arguments []byte) ([]byte, error) {
 		c.open = begin(c.config.Transact)
 	}
 	t := c.open
-	if t.err != nil { // it could not begin
+	if t.err != nil { // the transaction could not begin
 		return nil, t.err
 	}
 	answer := t.attempt.Ask(method, arguments)

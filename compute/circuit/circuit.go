@@ -3,6 +3,8 @@
 // A change is a row with the weight 1 or -1, as in DBSP. A circuit is a chain of operators with state (source, join, group and
 // top-k, which also serves DISTINCT). Between two of them lies a segment: the operations that look at one row alone.
 //
+// Operators keep their state in cells: the entries of an ordered key-value table that the caller provides.
+//
 // Each row has an ID that is unique at its place in the chain and sorts as the query orders its rows. Where the query leaves the
 // order open, the keys of the documents decide.
 //
@@ -28,7 +30,7 @@ import (
 const (
 	// Version changes with the layout of the cells or the plan of any query. Cells of another version must be rebuilt.
 	Version = 1
-	// FreePrefix is the least first byte of the keys that a circuit leaves to its caller.
+	// FreePrefix divides the state table: keys that begin with this byte or a higher one belong to the caller.
 	FreePrefix = 0xf0
 )
 
@@ -56,12 +58,12 @@ type Output interface {
 	Failure(Failure) error
 }
 
-// Host is what a circuit runs on.
+// Host schedules a circuit and evaluates its subqueries.
 type Host interface {
 	// Yield is called often, and never during a scan, so the host may commit the cells. A new circuit cannot continue from such a
 	// commit. An error stops the circuit.
 	Yield() error
-	// Subquery returns the only row of a query that reads no collection. Its failure follows from text and bind alone, while err
+	// Subquery returns the only row of a query that reads no collection. failure is deterministic and fails one row, while err
 	// stops the circuit.
 	Subquery(text string, bind value.Value) (result value.Value, failure, err error)
 }
@@ -129,7 +131,7 @@ func (c *Circuit) emit(r row, weight int64) {
 	}
 }
 
-// through puts a segment before a receiver. A row fails alike when it is added and when it is retracted.
+// through puts a segment before a receiver. A row that failed when it was added fails again when retracted, which ends its Failure.
 func (c *Circuit) through(s *segment, next receiver) receiver {
 	return func(in row, weight int64) {
 		out, failure := s.evaluate(c, in, "")

@@ -74,7 +74,7 @@ func compileStep(c *closure.Compiler, o ast.Operation) (step, error) {
 	return documentStep, nil
 }
 
-// compileSubquery makes a query of a subquery over arrays, with its outer variables as parameters. The host runs it.
+// compileSubquery turns a subquery over arrays into a standalone query, with its outer variables as parameters. The host runs it.
 func compileSubquery(s *ast.Subquery, c *closure.Compiler) (closure.Eval, error) {
 	body, bind, unnamed := &ast.Block{}, &ast.Object{}, map[*ast.Variable]ast.Expr{}
 	for i, v := range slices.SortedFunc(maps.Keys(ast.Uses(s)), func(a, b *ast.Variable) int { return a.ID - b.ID }) {

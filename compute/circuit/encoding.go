@@ -14,7 +14,7 @@ func appendText[T string | []byte](cell []byte, text T) []byte {
 
 func encodeValues(values []value.Value) []byte { return value.AppendJSON(nil, value.OwnItems(values)) }
 
-// decodeValues returns a list of width values, which do not refer to text.
+// decodeValues decodes a list of exactly width values. They share no memory with text.
 func (c *Circuit) decodeValues(text []byte, width int) []value.Value {
 	values := value.Lazy(string(text)).Items()
 	if len(values) != width {

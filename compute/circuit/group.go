@@ -25,7 +25,7 @@ type grouping struct {
 	functions []aggregate.Kind
 }
 
-// group runs a grouping.
+// group is the runtime state of a COLLECT operator. It buffers the changed groups until flush.
 type group struct {
 	*grouping
 	circuit   *Circuit
@@ -40,9 +40,9 @@ type openGroup struct {
 	key      string
 	values   []value.Value // normalized
 	rows     int64
-	spelling value.Value // the least text of the group values among rows that spell them otherwise, or null
+	spelling value.Value // the smallest JSON text of the group values among rows where they are not normalized (1.0 for 1), or null
 	totals   []total
-	before   []value.Value // the row that was passed on, or nil
+	before   []value.Value // the row that was last emitted, or nil
 }
 
 func (g *grouping) connect(c *Circuit, next receiver) receiver {
@@ -145,7 +145,7 @@ func (o *openGroup) encode() []byte {
 	return cell
 }
 
-// Normalize gives equal values one spelling: 1.0 becomes 1, and {a: null} becomes {}.
+// Normalize gives equal values one canonical form: 1.0 becomes 1, and {a: null} becomes {}.
 func Normalize(v value.Value) value.Value {
 	normal, _, err := value.DecodeKey(value.AppendKey(nil, v))
 	if err != nil { // it is nested too deeply

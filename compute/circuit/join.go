@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// A join reads this many partners at a time, so its memory does not grow with their number.
+// A join reads this many matching rows at a time, so its memory does not grow with their number.
 const (
 	pageRows  = 256
 	pageBytes = 1 << 20
@@ -19,7 +19,7 @@ const (
 )
 
 // join is an inner equi-join with a source. The first values of a row are its join keys. Each change is stored before the next
-// one looks for partners, so two changes of one step meet exactly once.
+// one probes the other side, so two rows that change together are joined exactly once.
 //
 //	prefix | side | join keys | row ID -> the other values
 type join struct {

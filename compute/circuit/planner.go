@@ -11,7 +11,7 @@ import (
 const (
 	// maxOperators bounds the work of planning, and keeps the prefixes of cells below FreePrefix.
 	maxOperators = 64
-	// maxRank stands for all larger operands of LIMIT.
+	// maxRank caps the offset and the count of LIMIT.
 	maxRank = 1 << 53
 )
 
@@ -22,7 +22,7 @@ type planner struct {
 	constants []*ast.Let      // the query begins with these; each segment computes them, so that no cell stores them
 	current   *draft
 	operators byte
-	because   string // the first reason against a circuit
+	because   string // the first reason why the query cannot be incremental
 }
 
 func (p *planner) refuse(because string) {
@@ -52,7 +52,7 @@ func (p *planner) compile(d *draft, keys, others []ast.Expr) {
 	}
 }
 
-// carry completes a draft whose rows have keys and then the variables that are still needed, which it returns.
+// carry compiles d to output keys, followed by the variables that later operations need. It returns those variables.
 func (p *planner) carry(d *draft, keys []ast.Expr) (variables []*ast.Variable) {
 	var parts []ast.Expr
 	for _, v := range d.variables {

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limits for what a segment makes of one row.
+// Limits for the output and the memory of a segment per input row.
 const (
 	maxRows      = 19_999
 	maxRowBytes  = 32 << 20
@@ -34,7 +34,7 @@ type segment struct {
 // step is one operation. It calls e.run(next, id) for each row that it yields.
 type step func(e *evaluation, next int, id string)
 
-// evaluation is a segment at work on one row.
+// evaluation is the state of a segment while it processes one input row.
 type evaluation struct {
 	*segment
 	circuit   *Circuit

@@ -18,7 +18,7 @@ var retractable = map[string]aggregate.Kind{
 type total struct {
 	numbers    aggregate.Accumulator
 	nonNumbers int64       // how many values are neither numbers nor null
-	extreme    value.Value // of MIN and MAX, as spelled returns it
+	extreme    value.Value // of MIN and MAX, wrapped by withSpelling
 }
 
 func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
@@ -27,7 +27,7 @@ func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
 		t.numbers.Add(v, values.Add(v, weight))
 	case v.IsNull():
 	case !kind.Invertible():
-		t.extreme = values.AddExtreme(kind, t.extreme, spelled(v), weight)
+		t.extreme = values.AddExtreme(kind, t.extreme, withSpelling(v), weight)
 	case v.Kind() == value.KindNumber:
 		t.numbers.Add(v, weight)
 	default:
@@ -35,8 +35,8 @@ func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
 	}
 }
 
-// spelled wraps a value so that 1 and 1.0 differ. Otherwise the text of a minimum would depend on rows that are gone.
-func spelled(v value.Value) value.Value {
+// withSpelling wraps a value so that 1 and 1.0 differ. Otherwise the text of a minimum would depend on rows that are gone.
+func withSpelling(v value.Value) value.Value {
 	if value.Identical(v, Normalize(v)) {
 		return value.Array(v)
 	}

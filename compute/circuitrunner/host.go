@@ -11,10 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// yieldsPerTurn is how long a circuit works before it lets other tenants have the processor.
+// yieldsPerTurn is the number of Yield calls after which a circuit releases its CPU slot to other tenants.
 const yieldsPerTurn = 8192
 
-// host is the circuit.Host of a runner. It holds the tenant's turn while the circuit computes.
+// host is the circuit.Host of a runner. It holds a turn (a CPU slot of the tenant) while the circuit computes.
 type host struct {
 	runner  *Runner
 	store   rows.Store      // for subqueries; nil before the first

@@ -3,6 +3,8 @@
 // A build scans the sources in key order and applies their changes in between, so a long one does not lose its position in the
 // log. A scan reads ahead of that position. The result is exact once the position has passed all that was read ahead: it is then
 // that of the query after one transaction, in the order in which this location applied them.
+//
+// A step is one bounded batch of this work. Cells are the entries of the key-value table that holds the circuit's state.
 package circuitrunner
 
 import (

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// Table is the state table of a circuit. It opens a view of the fabric when it has to read, and keeps it until Release or Commit.
+// Table is the state table of a circuit. It opens a read snapshot (fabric.View) when it has to read, and keeps it until Release or Commit.
 type Table struct {
 	*state.Table
 	stored *storedCells
@@ -70,7 +70,7 @@ func (t *Table) Release() {
 // storedCells is the state.Reader of a Table.
 type storedCells struct {
 	fabric *fabric.Fabric
-	core   *fabric.Core // a snapshot replaces it
+	core   *fabric.Core // the fabric gets a new Core when it installs a snapshot
 	id     fabric.TableID
 	view   *fabric.View // nil while none is open
 	reader state.Reader

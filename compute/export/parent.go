@@ -20,7 +20,7 @@ import (
 type Cursor struct {
 	Version int          `json:"version"`
 	Keys    []string     `json:"keys"`              // of the rows in the outbox
-	Read    string       `json:"read"`              // the region's vector at which they were read; it includes the removal of all earlier batches
+	Read    string       `json:"read"`              // the region's version vector at which they were read; it includes the removal of all earlier batches
 	Refused errcode.Code `json:"refused,omitempty"` // why the only row of the batch was not written
 	Sender  string       `json:"sender"`            // a location
 }

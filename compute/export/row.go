@@ -1,15 +1,16 @@
-// Package export carries rows from a region to the global collections and streams of its parent.
+// Package export carries rows from a region to the global collections and streams of its parent. A region is a child fabric for data
+// that only some locations, its members, may store.
 //
 // The transaction that produces a row stores it in the region's outbox. A Sender writes a batch of rows to the parent, together with a
 // cursor that lists them. It removes them from the outbox before it sends the next batch.
 //
 // # Guarantees
 //
-//   - Each row takes effect once. The cursor is a strong document, and each batch names the revision that it replaces.
+//   - Each row takes effect once. The cursor is a strong (linearizable) document, and each batch names the revision that it replaces.
 //   - Each of the two commits is at a second location before the other depends on it, so evicting one location loses and repeats nothing.
-//   - The rows of one owner arrive in causal order.
-//   - The policy at the time of sending decides. A row that it forbids waits with the later rows of its owner, and never expires.
-//   - A row that its collection refuses becomes a fault in the region. So does a waiting row whose owner is dropped.
+//   - The rows of one owner (a function or pipeline) arrive in causal order.
+//   - The region's export policy at the time of sending decides. A row that it forbids waits with the later rows of its owner, and never expires.
+//   - A row that its collection refuses becomes a fault (a dead letter) in the region. So does a waiting row whose owner is dropped.
 //
 // # Shapes
 //
@@ -39,7 +40,7 @@ const RegionProperty = "selvedge-region"
 // Owner is the function or pipeline that has produced a row.
 type Owner struct{ Kind, Name string }
 
-// The kinds of owners. Each is also the member of a fault that has the owner's name.
+// The kinds of owners. Each is also the JSON field of a fault that holds the owner's name.
 const (
 	Function = "function"
 	Pipeline = "pipeline"
@@ -111,7 +112,7 @@ func NewQueue(f *fabric.Fabric, owner Owner, random uint64) *Queue {
 	return &Queue{prefix: fmt.Sprintf("%s%016x:%016x:", owner.prefix(), uint64(v.Vector().Newest()), random), maxBytes: f.Limits().DocumentBytes - faultMargin}
 }
 
-// faultMargin leaves room for the other members of a row's fault.
+// faultMargin leaves room for the other JSON fields of a row's fault.
 const faultMargin = 2 << 10
 
 // Add returns the write that stores a row.

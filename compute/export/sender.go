@@ -170,7 +170,7 @@ func (s *Sender) next(ctx context.Context) (head *fabric.Document, err error) {
 }
 
 // failOrphans turns some waiting rows of a dropped owner into faults. A row can arrive before the definition of its owner,
-// so a location takes only its own rows, and those of closed incarnations.
+// so a location takes only its own rows, and those of locations that have left or were evicted.
 func (s *Sender) failOrphans(ctx context.Context, owner Owner) error {
 	v := s.Fabric.View()
 	defer closeView(v)
@@ -195,7 +195,7 @@ func (s *Sender) failOrphans(ctx context.Context, owner Owner) error {
 	return s.fail(ctx, v, keys, "the row could not leave the region, and its "+owner.Kind+" was dropped")
 }
 
-// due reports whether this member should send. Any may, but the home of the cursor would move with each batch.
+// due reports whether this member should send. The last sender has priority, or else ownership of the cursor would move with each batch.
 func (s *Sender) due(ctx context.Context, head *fabric.Document) (bool, error) {
 	parent, err := scope.Definitions(s.Fabric)
 	if err != nil {
@@ -252,7 +252,7 @@ func (s *Sender) send(ctx context.Context, b *Batch) error {
 	}
 }
 
-// remove takes the rows of a committed batch out of the outbox. It first waits for all that the batch's sender had.
+// remove takes the rows of a committed batch out of the outbox. It first waits for the commits that the batch's sender had applied.
 func (s *Sender) remove(ctx context.Context, c *Cursor) error {
 	if len(c.Keys) == 0 {
 		return nil

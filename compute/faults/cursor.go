@@ -21,8 +21,8 @@ const cursors = reserved.Schedules
 
 func cursorKey(o *Owner) string { return ":faults:" + string(o.Kind) + ":" + o.Name }
 
-// cursor has the last retried fault of each origin. It means the same at all locations, because they store the messages of one origin in the
-// same order.
+// cursor has the last retried fault of each origin (publishing location). It means the same at all locations, because they store the messages
+// of one origin in the same order.
 type cursor map[clock.Origin]position
 
 // position identifies a message among those of its origin.
@@ -88,7 +88,7 @@ func readCursor(v *fabric.View, o *Owner) (c cursor, rev string, err error) {
 
 // ensureCursors creates the collection of the cursors. It fails while a location runs an older version.
 func ensureCursors(ctx context.Context, f *fabric.Fabric) error {
-	if feature.Lacks(f.FeatureLevel(), feature.Webhooks) { // such a location would send a retried request under a new idempotency key
+	if feature.Lacks(f.FeatureLevel(), feature.Webhooks) { // a location with an older version would send a retried request under a new idempotency key
 		return f.Require(ctx, feature.Webhooks)
 	}
 	return reserved.Ensure(ctx, f, cursors)

@@ -1,4 +1,4 @@
-// Package faults retries the faults of a function or pipeline: it calls the function with the event again, or puts the request back into the
+// Package faults retries the faults (dead letters) of a function or pipeline: it calls the function with the event again, or puts the request back into the
 // outbox. Other readers of the event's stream see nothing twice.
 //
 // # Guarantees
@@ -29,7 +29,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Kind is the kind of an owner, and the member of a fault that has the owner's name.
+// Kind is the kind of an owner, and the JSON field of a fault that holds the owner's name.
 type Kind string
 
 // The kinds.
@@ -53,7 +53,7 @@ type Owner struct {
 	CallAction func(ctx context.Context, stream string, m *stream.LeasedMessage) error // replaces Call for an action
 }
 
-// Result counts the faults that one call of Retry has passed.
+// Result counts the faults that one call of Retry has processed.
 type Result struct {
 	Retried int // the function has handled the event, or the request is queued again
 	Failed  int // the function has failed again, and there is a new fault

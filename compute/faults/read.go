@@ -47,7 +47,7 @@ func (r *run) read(until string) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	first := uint64(math.MaxUint64) // the first batch that can have an open fault; the stamps are faster to read than the messages
+	first := uint64(math.MaxUint64) // the first batch that can have an unretried fault; the timestamps are faster to read than the messages
 	err = v.EachStamp(in, func(stamp clock.Stamp, number uint64) bool {
 		if !stamp.Less(retried[stamp.Origin].stamp) {
 			first = min(first, number)

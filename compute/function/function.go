@@ -6,7 +6,7 @@
 //   - A version is immutable: its id is a hash of all that is deployed. If a function is deployed at two locations at the
 //     same moment, all locations end up with one of the two versions, never a mixture.
 //   - A function keeps its last 10 versions. A rollback writes only the id of the version.
-//   - Reads in a region give the functions and secrets of its parent.
+//   - Reads in a region (a child fabric) give the functions and secrets of its parent.
 //
 // # Shapes
 //
@@ -225,7 +225,7 @@ func activate(now int64, next, previous *Function) value.Value {
 	return singleField("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
 }
 
-// Deploy stores a version, whose id comes from Identify, and activates it.
+// Deploy stores a version, whose id comes from VersionID, and activates it.
 func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (clock.Vector, error) {
 	for _, name := range []string{Collection, codeCollection, Replies} {
 		if err := reserved.Ensure(ctx, fab, name); err != nil {

@@ -32,7 +32,7 @@ type Timer struct {
 	ID      string
 	Due     int64 // Unix milliseconds
 	Value   value.Value
-	Subject string // the data subject whose erasure removes it; may be empty
+	Subject string // the person whose data erasure also removes the timer; may be empty
 }
 
 // TimersOf returns the key prefix of a function's timers.

@@ -17,7 +17,7 @@ var scripts embed.FS
 //go:embed scripts/boot.js
 var boot string
 
-// Boot returns the script that declares the globals. It evaluates to a function of the host function and of MayCompareLocales.
+// Boot returns the script that declares the globals. Its value is a function that takes the host callback and the result of MayCompareLocales.
 func Boot() string { return boot }
 
 // plainCompare matches calls that clearly have one argument, such as localeCompare(b.name.toLowerCase()).
@@ -34,7 +34,7 @@ var (
 	exportPattern = regexp.MustCompile(`\nexport \{`)
 )
 
-// Script returns a script as a function of Boot's loader. The files are ES modules, so that tsc checks them together, but a getter
+// Script returns a script as a function that takes Boot's loader. The files are ES modules, so that tsc checks them together, but a getter
 // cannot wait for import(). They have single-line named imports and one final export list, which are rewritten here.
 func Script(name string) (string, error) {
 	source, err := scripts.ReadFile("scripts/" + name + ".js")

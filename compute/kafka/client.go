@@ -3,9 +3,9 @@
 //
 // # Guarantees
 //
-//   - Every connection goes through Config.Dial, and to a broker that the program names, even if the cluster advertises others.
-//   - A Source gives each committed record after its offsets once, in the order of its partition. It reports records that the cluster has lost.
-//   - A Sink commits records together with a mark, which the next Sink with its id reads. That Sink also fences the earlier ones.
+//   - Every connection goes through Config.Dial, and to a broker that the pipeline's program names, even if the cluster advertises others.
+//   - A Source delivers each committed record after its offsets once, in the order of its partition. It reports records that the cluster has lost.
+//   - A Sink commits records together with a mark (the caller's checkpoint). The next Sink with the same id reads it, and fences earlier Sinks.
 //   - Calls end within a time limit. After an error the caller closes the Source or Sink and opens another.
 package kafka
 

@@ -32,7 +32,7 @@ type entry struct {
 
 func (e *entry) size() int { return recordOverhead + len(e.Key) + len(e.Value) }
 
-// queue holds the records of a partition that are fetched and not yet given.
+// queue holds the records of a partition that are fetched and not yet delivered by Take.
 type queue struct {
 	id      partitionID
 	records []*entry
@@ -41,7 +41,7 @@ type queue struct {
 
 	fetched  Position      // where the next fetch begins
 	end      int64         // the offset after the last committed record, as last seen
-	deadline time.Duration // the value of Source.polled at which the others stop waiting for its next record; 0 before they begin
+	deadline time.Duration // the value of Source.polled at which the merge stops waiting for this partition; 0 until it waits
 }
 
 // behind reports whether the partition's next record exists and has not been fetched.

@@ -117,7 +117,7 @@ func (s *Source) discover(ctx context.Context) (ids []partitionID, fresh map[str
 		fresh[name] = known.Partitions == nil
 		replaced := known.ID != "" && id != "" && known.ID != id
 		if replaced {
-			if err := s.lose("the topic " + name + " was created again, or is in another cluster"); err != nil {
+			if err := s.reportLoss("the topic " + name + " was created again, or is in another cluster"); err != nil {
 				return nil, nil, err
 			}
 			s.client.PurgeTopicsFromConsuming(name)
@@ -174,7 +174,7 @@ func (s *Source) start(ctx context.Context, ids []partitionID, fresh map[string]
 			at = Position{firsts[id], noEpoch}
 		}
 		if nearest := min(max(at.Next, firsts[id]), lasts[id]); nearest != at.Next {
-			if err := s.lose(fmt.Sprintf("%s has no offset %d, the nearest is %d", id, at.Next, nearest)); err != nil {
+			if err := s.reportLoss(fmt.Sprintf("%s has no offset %d, the nearest is %d", id, at.Next, nearest)); err != nil {
 				return err
 			}
 			at = Position{nearest, noEpoch}
@@ -202,8 +202,8 @@ func (s *Source) consume(ids []partitionID) {
 	s.client.AddConsumePartitions(from)
 }
 
-// lose records that the cluster lacks records, or fails unless the program allows that.
-func (s *Source) lose(what string) error {
+// reportLoss notes a gap in a topic for Lost. It fails instead unless the source is configured to skip lost offsets.
+func (s *Source) reportLoss(what string) error {
 	if !s.client.cfg.SkipLost {
 		return fmt.Errorf("offsets are lost: %s; to go on, deploy the source with lost.offsets = 'skip'", what)
 	}

@@ -143,7 +143,7 @@ func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
 		return p.Err
 	case errors.As(p.Err, &truncated), errors.Is(p.Err, kerr.OffsetOutOfRange):
 		if at := s.offsets[id.topic].Partitions; truncated != nil && truncated.ResetTo < at[id.number].Next {
-			if err := s.lose(fmt.Sprintf("%s was truncated to offset %d", id, truncated.ResetTo)); err != nil {
+			if err := s.reportLoss(fmt.Sprintf("%s was truncated to offset %d", id, truncated.ResetTo)); err != nil {
 				return err
 			}
 			at[id.number] = Position{truncated.ResetTo, noEpoch}

@@ -2,7 +2,7 @@
 //
 // A Query delivers its whole result once, and then the changes of it. Equal
 // queries of callers with equal rights share one execution. One of the callers
-// that wait in Next leads it.
+// that wait in Next is the leader, and runs the query for all.
 //
 // An execution runs again when its Watch signals a change. Each fabric with
 // watches has one dispatcher, which reads the change feed and matches each
@@ -12,13 +12,15 @@
 //
 // Once a run has read many documents, the execution builds a circuit in the
 // background (incremental.go). The leader takes its results from there, and
-// runs the query whenever the circuit is not ready or has failed.
+// runs the query whenever the circuit is not ready or has failed. A circuit is
+// the incremental form of a query (package circuit); its state is in cells,
+// the entries of a key-value table.
 //
 // # Guarantees
 //
 //   - Each result is that of one snapshot. Several commits may lead to one message.
 //   - The first result includes all that was durable before the first call of Next.
-//   - A client gets a result only if it still has the scope of the execution after the run. Otherwise it moves to another execution.
+//   - A client gets a result only if its rights (Scope) still match the execution's after the run. Otherwise it moves to another execution.
 //   - A Watch signals every durable change since Open that can affect what it reads. Before Narrow, that is every change.
 //   - A fabric without watches has no goroutine here.
 //

@@ -16,7 +16,7 @@ import (
 const (
 	// buildAbove is how many documents a run must read for a circuit to be worth its state.
 	buildAbove = 1000
-	// buildFactor delays a build until it reads at most so many times as much as the runs so far, which may have used an index.
+	// buildFactor delays a build, which scans all sources, until the runs so far have read 1/buildFactor as many documents.
 	buildFactor = 10
 )
 
@@ -117,7 +117,7 @@ type answer struct {
 	err   error // ends the circuit
 }
 
-// readsViews reports whether a source is a materialized query. Only a run waits until that has the writes of a new client.
+// readsViews reports whether a source is a materialized query. A run waits until such a source has a new client's writes; a circuit does not.
 func (c *liveCircuit) readsViews() bool {
 	return slices.ContainsFunc(c.plan.Collections, func(name string) bool {
 		coll, exists := c.fabric.Collection(name)

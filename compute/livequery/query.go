@@ -34,7 +34,7 @@ type Request struct {
 type Caller interface {
 	// Scope returns the present scope. It changes when the rights of the client do.
 	Scope() Scope
-	// Refresh updates the rights that follow from documents. All other methods keep to those of the last call.
+	// Refresh reloads the permissions that depend on documents. All other methods use the permissions of the last Refresh.
 	Refresh() error
 	// Watch returns a context that also ends when Refresh may have an effect.
 	Watch(ctx context.Context) (context.Context, context.CancelFunc)
@@ -133,7 +133,7 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 	}
 }
 
-// followScope attaches the query to the execution of the caller's present scope, and reports whether that is another one.
+// followScope attaches the query to the execution of the caller's present scope, and reports whether the execution has changed.
 func (q *Query) followScope() (moved bool, err error) {
 	if err := q.caller.Refresh(); err != nil {
 		return false, err

@@ -109,8 +109,8 @@ func (k *ResultKeys) Next(row value.Value) string {
 	return unique
 }
 
-// resultKey returns the key of a row before duplicates are numbered, and whether the row names it.
-func resultKey(row value.Value) (key string, named bool) {
+// resultKey returns the key of a row before duplicates are numbered, and whether it comes from the row's _key.
+func resultKey(row value.Value) (key string, explicit bool) {
 	keyField, _ := row.Get("_key")
 	switch key = keyField.Str(); {
 	case key == "":

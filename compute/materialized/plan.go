@@ -1,6 +1,6 @@
 // Package materialized plans how the result of a query is maintained as documents change.
 //
-// A query that has a circuit is incremental: Rows turns the changes of its result into changes of documents. Any other query
+// A query that package circuit can compile is incremental: Rows turns the changes of its result into changes of documents. Any other query
 // needs a full refresh (Plan.RefreshReason says why).
 //
 // # Guarantees

@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-// RegionKey returns the key of a row in a region, which begins with that region. The key of a regional document stays as it is. Others get
+// RegionKey prefixes a row's key with the name of its region (a child fabric). A document key that has the prefix stays as it is. Others also get
 // an @, so that they collide neither with such a key nor with the name of a data subject. An empty region changes nothing.
 func RegionKey(region, key string) string {
 	if region == "" {

@@ -13,17 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Rows that take their keys from the result need these cells to number duplicates as ResultKeys does:
+// Rows that take their keys from the result need these cells (entries of the state table) to number duplicates as ResultKeys does:
 //
 //	duplicatesPrefix | key              -> how many rows have it; negative for a hash of their content
-//	duplicatesPrefix | key | 0 | row ID -> the row, if it names the key
+//	duplicatesPrefix | key | 0 | row ID -> the row, if the key is its explicit _key
 const (
 	duplicatesPrefix = circuit.FreePrefix
 	// FreePrefix is the least first byte of the keys that neither the circuit nor Rows uses.
 	FreePrefix = duplicatesPrefix + 1
 )
 
-// Limits for the rows that name one key, because a change of one of them can renumber all.
+// Limits for the rows with the same explicit _key, because a change of one of them can renumber all.
 const (
 	maxDuplicates     = 64
 	maxDuplicateBytes = 16 << 20
@@ -69,7 +69,7 @@ func textAfter(row value.Value, weight int64) []byte {
 
 func countCell(key string) []byte { return append([]byte{duplicatesPrefix}, key...) }
 
-func (r *Rows) count(key string) (rows int, named bool) {
+func (r *Rows) count(key string) (rows int, explicit bool) {
 	cell, _ := r.Cells.Get(countCell(key))
 	n, _ := binary.Varint(cell)
 	return int(max(n, -n)), n > 0
@@ -84,22 +84,22 @@ func nthKey(key string, n int) string {
 }
 
 func (r *Rows) changeNumbered(c circuit.Change) error {
-	key, named := resultKey(c.Value)
-	before, wasNamed := r.count(key)
+	key, explicit := resultKey(c.Value)
+	before, wasExplicit := r.count(key)
 	after := before + int(c.Weight)
-	if before > 0 && named != wasNamed || named && after > maxDuplicates || after > before && r.taken(key, after) {
+	if before > 0 && explicit != wasExplicit || explicit && after > maxDuplicates || after > before && r.taken(key, after) {
 		return fmt.Errorf("%w: %s", ErrKeys, key)
 	}
 	switch {
 	case after == 0:
 		r.Cells.Delete(countCell(key))
-	case named:
+	case explicit:
 		r.Cells.Put(countCell(key), binary.AppendVarint(nil, int64(after)))
 	default:
 		r.Cells.Put(countCell(key), binary.AppendVarint(nil, -int64(after)))
 	}
 	text, last := textAfter(c.Value, c.Weight), max(before, after)
-	if r.Write(nthKey(key, last), text); !named { // rows with one hash are equal
+	if r.Write(nthKey(key, last), text); !explicit { // rows with one hash are equal
 		return nil
 	}
 	space := append(countCell(key), 0)
@@ -114,7 +114,7 @@ func (r *Rows) changeNumbered(c circuit.Change) error {
 	return r.renumber(key, space)
 }
 
-// renumber writes all rows that name a key, in the order of the result.
+// renumber writes all rows with the same explicit _key, in the order of the result.
 func (r *Rows) renumber(key string, space []byte) error {
 	n, size := 0, 0
 	r.Cells.Scan(space, state.PrefixEnd(space), func(_, text []byte) bool {

@@ -26,17 +26,17 @@ type shape struct {
 	last     *ast.Return
 }
 
-// withKeys rewrites a simple query to return pairs of what makes the key and the row. It returns other queries as they are.
+// withKeys rewrites a simple query to return pairs: the values from which the key is derived, and the row. It returns other queries as they are.
 func withKeys(body *ast.Block) (*ast.Block, keyOrigin) {
 	s, simple := shapeOf(body)
 	if !simple {
 		return body, fromResult
 	}
-	named := keyMember(s.last.Expr)
+	explicitKey := keyMember(s.last.Expr)
 	switch {
 	case s.collect != nil:
 		groups := s.collect.Groups
-		if s.last.Distinct || named != nil && (len(groups) != 1 || !ast.Same(named, ref(groups[0].Var))) {
+		if s.last.Distinct || explicitKey != nil && (len(groups) != 1 || !ast.Same(explicitKey, ref(groups[0].Var))) {
 			return body, fromResult
 		}
 		values := &ast.Array{}
@@ -51,7 +51,7 @@ func withKeys(body *ast.Block) (*ast.Block, keyOrigin) {
 	}
 	key := &ast.Attribute{Of: ref(s.document), Name: "_key"}
 	switch {
-	case named != nil && (s.unnests || !ast.Same(named, key)):
+	case explicitKey != nil && (s.unnests || !ast.Same(explicitKey, key)):
 		return body, fromResult
 	case s.unnests:
 		return s.returning(key, s.last.Expr), fromDocumentAndOrdinal

@@ -101,7 +101,7 @@ func Drop(ctx context.Context, f *fabric.Fabric, name string) error {
 	return setOptions(ctx, f, options)
 }
 
-// CreateIndex builds an index of a collection. That of a materialized query is then defined for all locations.
+// CreateIndex builds an index of a collection. An index of a materialized query is then defined for all locations.
 func CreateIndex(ctx context.Context, f *fabric.Fabric, collection string, spec fabric.IndexSpec) (x fabric.Index, created bool, err error) {
 	if in, ok := f.Collection(collection); !ok || !in.Derived {
 		return f.CreateIndex(ctx, collection, spec)

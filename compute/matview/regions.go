@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
+// A placed collection keeps its rows in regions: child fabrics that only some locations of the parent fabric hold.
 // A query over placed collections is maintained in each of their regions. The parent has its collection with a placement and no rows,
 // as it has for any placed collection, so reads are routed to the regions.
 

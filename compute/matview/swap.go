@@ -10,7 +10,7 @@ import (
 
 func stagedCell(key string) []byte { return append([]byte{stagedPrefix}, key...) }
 
-// swap replaces the old rows by the staged ones, in one commit if they fit. The staged cells go with the last commit, so a swap
+// swap replaces the old rows by the staged ones, in one commit if they fit. The staged cells are deleted by the last commit, so a swap
 // that a crash has interrupted is simply repeated.
 func (w *writer) swap(ctx context.Context) error {
 	defer w.table.Release()

@@ -4,6 +4,9 @@
 // them from its own documents, into a local collection with the name of the query. Locations with equal documents have equal
 // rows.
 //
+// Here a view is one materialized query. An incremental view runs a circuit (package circuit), whose state is in cells: the entries of a
+// key-value table. An order is the sequence number of a group commit. Orders restart when an installed snapshot replaces the fabric.Core.
+//
 // # Guarantees
 //
 //   - The checkpoint, the cells of the circuit and the rows change in one commit. A crash loses nothing and

@@ -8,7 +8,7 @@
 //   - A saved query runs exactly once: its transaction acknowledges the message.
 //   - The reply to a sink is published once, by the transaction that acknowledges the message.
 //   - The current grant decides where a request may go, not the grant at the time of publishing.
-//   - What cannot be sent goes to the dead-letter stream.
+//   - What cannot be sent goes to the dead-letter stream, whose messages are called faults.
 package outbox
 
 import (
@@ -50,7 +50,7 @@ type Sender struct {
 
 	// Only a pipeline has these.
 	Inputs []*pipeline.Stream // its sources, some of which may take replies
-	// AddSources records who may read the replies. It runs before each, because a user may have created their stream again.
+	// AddSources records who may read the replies. It runs before each reply, because a user may have created their stream again.
 	AddSources func(context.Context) error
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CallMember is the member of a message whose sink has a sink.id. Call gives its value.
+// CallMember is the JSON field that an outbox message has if its sink has a sink.id. Call builds its value.
 const CallMember = "call"
 
 // publishBatch is the number of events of a reply that are published in one call.
@@ -22,7 +22,7 @@ func Call(sinkID string, row value.Value) value.Value {
 	return value.Object(value.Member{Name: "sink", Value: value.String(sinkID)}, value.Member{Name: "row", Value: row})
 }
 
-// reply is the way from a sink of a pipeline back to its sources.
+// reply routes the response to a sink's request to the pipeline sources that consume it.
 type reply struct {
 	sinkID  string // empty if the sink has none
 	row     value.Value

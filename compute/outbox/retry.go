@@ -18,7 +18,7 @@ import (
 )
 
 // A subscription keeps the delay of a failed message in memory only. To make Retry-After survive a restart or a takeover, the sender replaces
-// the message by a copy with a due time. These properties of the copy carry over what the first message stood for.
+// the message by a copy with a due time. These properties of the copy preserve the request's id and attempt count.
 const (
 	idProperty       = "selvedge-request"  // the id of the first message
 	attemptsProperty = "selvedge-attempts" // the failed attempts of the earlier messages
@@ -70,7 +70,7 @@ func (s *Sender) retry(ctx context.Context, m *stream.LeasedMessage, cause error
 		return consumer.Retry(m, delay)
 	}
 	delay = max(delay, asked.delay)
-	if feature.Lacks(s.Env.Fabric.FeatureLevel(), feature.Webhooks) { // such a location would send the copy under a new idempotency key
+	if feature.Lacks(s.Env.Fabric.FeatureLevel(), feature.Webhooks) { // a location with an older version would send the copy under a new idempotency key
 		return consumer.Retry(m, delay)
 	}
 	next := Copy(&m.Message, attempt)

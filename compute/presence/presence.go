@@ -216,7 +216,7 @@ func (r *Rooms) Receive(location string, frame []byte) error {
 	return err
 }
 
-// apply carries out the effects of a step. The caller holds r.mu, so that frames leave in order.
+// apply delivers the events and frames that the state machine has returned. The caller holds r.mu, so that frames leave in order.
 func (r *Rooms) apply(result room.Result) {
 	for i := range result.Events {
 		e := &result.Events[i]

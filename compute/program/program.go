@@ -16,7 +16,7 @@ import (
 // Runner runs functions: in this process (sandbox.Pool), or in one of its own (sandbox.Process).
 type Runner interface {
 	Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error)
-	// Compile makes JavaScript of a module in TypeScript.
+	// Compile translates a TypeScript module to JavaScript.
 	Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error)
 }
 

@@ -14,7 +14,7 @@ var (
 	handlerScript string
 )
 
-// The host calls that only actions make. Package action answers them.
+// The host calls that only actions (functions that run several transactions and may wait) make. Package action answers them.
 const (
 	AskCommit   = actionPrefix + "commit"
 	AskRollback = actionPrefix + "rollback"

@@ -80,7 +80,7 @@ type callState struct {
 	used    time.Duration // compute time so far
 	since   timeReading   // used is counted up to here
 	aliveAt time.Duration // time of the last Alive
-	asks    int           // host calls so far
+	asks    int           // host calls that are still allowed
 	stopped bool
 	logs    Log
 

@@ -26,7 +26,7 @@ type snapshot struct {
 const (
 	blockBytes = 4 << 10
 	// seedMarkerMs is what the clock shows while the snapshot's context is created. QuickJS stores it in microseconds as the seed of Math.random,
-	// which reveals where that is.
+	// so searching the memory for it finds the generator's state.
 	seedMarkerMs = 0x1a2b3c4d5e6
 	// maxContextBytes is more than the size of QuickJS's JSContext.
 	maxContextBytes = 1 << 10

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Error returns the reply to a FunctionError that the function of a name has thrown.
+// Error returns the reply to a FunctionError that the named function has thrown.
 func Error(name string, thrown *quickjs.Error) *errcode.Error {
 	r := thrown.Reply
 	data, err := value.Parse([]byte(r.Data), value.DefaultLimits)

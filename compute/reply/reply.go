@@ -1,4 +1,4 @@
-// Package reply turns what a function returns or throws into an HTTP reply or an error of the catalogue.
+// Package reply turns what a function returns or throws into an HTTP reply or an error of package errcode.
 // It lets no header through that affects other pages of the server.
 package reply
 
@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Public is what a public function answers.
+// Public is the HTTP response of a function that is called without credentials.
 type Public struct {
 	Status  int
 	Headers []value.Member // the values are strings

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Translate turns an error of the function with this name into one of the catalogue.
+// Translate turns an error of the function with this name into one of package errcode.
 func Translate(err error, name string) error {
 	var thrown *quickjs.Error
 	switch {

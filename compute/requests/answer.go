@@ -23,7 +23,7 @@ var (
 	ErrPermanent = errors.New("the request is not sent again")   // the receiver has answered, and a repeat would not help
 )
 
-// maxRetryAfter is the longest wait that a request gets. A longer one is a fault, so that a person learns of it.
+// maxRetryAfter is the longest wait that a request gets. A longer one sends the request to the dead-letter stream, so that a person learns of it.
 const maxRetryAfter = 24 * time.Hour
 
 // Accepted reports whether the status is 2xx. A redirect does not count as accepted.

@@ -22,7 +22,7 @@ type Delivery struct {
 
 // Limits of a History.
 const (
-	maxDeliveries = 50   // of one owner
+	maxDeliveries = 50   // of one owner: a function or pipeline
 	maxOwners     = 2000 // more than a fabric can have, so that only dropped owners make a history this large
 )
 

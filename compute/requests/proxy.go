@@ -17,7 +17,7 @@ import (
 )
 
 // Proxy is an HTTP proxy for all requests. By default it gets the address that the location has checked and not the name, because the owner of
-// a name could give the proxy another address than the location.
+// a DNS name could make it resolve to another address for the proxy (DNS rebinding).
 type Proxy struct {
 	url    *url.URL
 	byName bool // the proxy gets names, and must keep requests from private addresses itself

@@ -1,4 +1,4 @@
-// Package room is a step machine that tracks the guests (connected clients) in the rooms of a fabric and relays their messages. Nothing
+// Package room is a state machine that tracks the guests (connected clients) in the rooms of a fabric and relays their messages. Nothing
 // is stored: a message reaches the guests that are connected when it arrives, at every reachable location.
 //
 // Each location owns its guests. It sends the full list to a peer once, and after that only changes, since the stream to a peer
@@ -48,7 +48,7 @@ type Envelope struct {
 	Frame []byte
 }
 
-// Result holds the effects of a step.
+// Result holds the effects of one input to the Machine.
 type Result struct {
 	Events []Event    // for the guests at this location
 	Send   []Envelope // in this order

@@ -197,7 +197,7 @@ func (r *subprocess) listen(out io.Reader) {
 			return
 		}
 		if f.call == noCall {
-			if began { // a function has taken over the process
+			if began { // a second ready frame means that the child is compromised
 				return
 			}
 			began = true
@@ -362,7 +362,7 @@ func (r *subprocess) answer(to *wire, number uint32, question []byte, f *Functio
 	case method == askSource:
 		var source string
 		if source, err = f.Source(); err == nil {
-			r.loaded(f, source)
+			r.keepForWarmup(f, source)
 			out = []byte(source)
 		}
 	default:

@@ -1,6 +1,7 @@
 // Package sandbox runs functions with the engines of packages quickjs and wasi. A Pool runs
 // them in this process and reuses instances. A Process runs them in a child process, which
-// can be killed.
+// can be killed. The owner of a function is its tenant. An action is a function that runs
+// several transactions, and may wait for other servers between them.
 //
 // # Guarantees
 //

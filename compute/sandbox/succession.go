@@ -14,9 +14,9 @@ import (
 // first call.
 const maxWarmupBytes = 8 << 20
 
-// loaded keeps a function's code for the successor. It skips WebAssembly modules, which take
+// keepForWarmup keeps a function's code for the successor. It skips WebAssembly modules, which take
 // long to compile.
-func (r *subprocess) loaded(f *Function, source string) {
+func (r *subprocess) keepForWarmup(f *Function, source string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if f.Module || r.bytes+len(source) > maxWarmupBytes || slices.ContainsFunc(r.code, func(known Function) bool { return known.Key == f.Key }) {

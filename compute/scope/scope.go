@@ -1,6 +1,9 @@
 // Package scope tells functions, pipelines and materialized queries where they run: in a fabric or in its regions.
 //
-// Their definitions are stored in the parent alone. A region and its parent have separate logs, so a member can see the state that
+// A region is a child fabric that only some locations of its parent, the region's members, hold. A placed collection keeps its rows in
+// the regions that its placement selects. A scope is the parent or one region.
+//
+// Definitions are stored in the parent alone. A region and its parent have separate logs, so a member can see the state that
 // another member has stored before it sees the definition.
 package scope
 
@@ -80,7 +83,7 @@ func Locate(f *fabric.Fabric, name string) (inParent bool, err error) {
 	return global && !own, nil
 }
 
-// Subject returns the data subject that a key or an _id of a region names, or "".
+// Subject returns the data subject (the person whom a row is about) in a key or an _id. It returns "" unless the key belongs to the named region.
 func Subject(name, key string) string {
 	_, ofID, _ := strings.Cut(key, "/")
 	for _, candidate := range []string{key, ofID} {
@@ -92,7 +95,7 @@ func Subject(name, key string) string {
 	return ""
 }
 
-// SubjectIn returns the first data subject of a region that a top-level member of a row names, or "".
+// SubjectIn returns the first data subject of the named region that Subject finds in a top-level field of row, or "".
 func SubjectIn(name string, row value.Value) string {
 	for _, m := range row.Members() {
 		if subject := Subject(name, m.Value.Str()); subject != "" {

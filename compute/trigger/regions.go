@@ -27,7 +27,7 @@ func (r *runner) sweepRegion(ctx context.Context, _ func()) error {
 	return r.env.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error { return r.removeUnless(ctx, nil, id) })
 }
 
-// Provision creates in a region the collections and streams that the deployment of a function has created in the parent.
+// Provision creates in a region (a child fabric) the collections and streams that the deployment of a function has created in the parent.
 func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *function.Function) error {
 	if f.Scope.Region == "" {
 		return nil
@@ -58,7 +58,7 @@ func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *funct
 	return err
 }
 
-// CheckStreams refuses a function if a placed collection has the name of one of its streams.
+// CheckStreams refuses a function if a collection that is stored in regions has the name of one of its streams.
 func CheckStreams(f *fabric.Fabric, name string) error {
 	for _, suffix := range []string{FaultsSuffix, RequestsSuffix, ScheduleSuffix, TimersSuffix} {
 		if scope.Placement(f, name+suffix) != nil {

@@ -20,7 +20,7 @@ const (
 // reportTasks returns the tasks that publish the log and the counts, each if a user has created its stream.
 func (r *runner) reportTasks() (tasks []compute.Task) {
 	add := func(name string, interval time.Duration, pending func() ([]consumer.Message, func())) {
-		if _, exists := r.env.Fabric.Collection(name); !exists || r.inRegion() { // erasure could not find the lines about a data subject
+		if _, exists := r.env.Fabric.Collection(name); !exists || r.inRegion() { // erasing a person's data in a region would miss these lines
 			return
 		}
 		tasks = append(tasks, compute.Task{Name: "reports to " + name, Run: func(ctx context.Context, healthy func()) error {

@@ -147,7 +147,7 @@ func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
 	return err
 }
 
-// Sources returns the sources of a function's requests and timers, whose readers need the right to read them: its code, and any data.
+// Sources returns what a function's request and timer streams derive from: its code, and any data. Their readers need permission to read both.
 func Sources(name string) []string { return []string{stream.AllData, stream.WorkerSource + name} }
 
 // recordSources records the sources of the streams that belong to triggers. They are missing if an earlier version created

@@ -5,8 +5,8 @@
 // # Guarantees
 //
 //   - A function handles each message exactly once across all locations: its transaction acknowledges the message.
-//   - An action handles each message at least once, and always with the same id.
-//   - After its last failed attempt a message goes to the function's stream of faults.
+//   - An action (a function that is not one transaction) handles each message at least once, and always with the same id.
+//   - After its last failed attempt a message goes to the function's stream of faults (dead letters).
 //   - Each time of a schedule and each timer is published once across all locations.
 //   - A subscription that no function needs is removed, even if the function was dropped while this location was down.
 package trigger

@@ -51,7 +51,7 @@ func ParseBundleMap(text string) (*BundleMap, error) {
 	for segments := range strings.SplitSeq(*raw.Mappings, ";") {
 		fields[0] = 0
 		for encoded := range strings.SplitSeq(segments, ",") {
-			if !add(&fields, encoded) {
+			if !addDeltas(&fields, encoded) {
 				continue
 			}
 			if fields[1] < 0 || fields[1] >= len(m.files) {

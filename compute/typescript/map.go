@@ -28,7 +28,7 @@ func (m Map) Position(line, column int) (int, int) {
 	for n, text := range strings.Split(string(m), ";") {
 		fields[0] = 0
 		for i, segment := range strings.Split(text, ",") {
-			if !add(&fields, segment) {
+			if !addDeltas(&fields, segment) {
 				continue
 			}
 			if n+1 == line && i > 0 && fields[0] >= column {
@@ -45,10 +45,10 @@ func (m Map) Position(line, column int) (int, int) {
 
 const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-// add adds the base64 VLQ deltas of a segment to fields, and reports whether the segment has a
+// addDeltas adds the base64 VLQ deltas of a segment to fields, and reports whether the segment has a
 // source position. A digit holds five bits, lowest first, and a continuation bit. The lowest
 // bit of a number is its sign.
-func add(fields *[5]int, segment string) bool {
+func addDeltas(fields *[5]int, segment string) bool {
 	count, value, shift := 0, 0, 0
 	for _, c := range []byte(segment) {
 		digit := strings.IndexByte(digits, c)
