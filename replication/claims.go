@@ -28,7 +28,8 @@ const (
 	maxStableCandidates = 64 // candidate stable points per log
 )
 
-// claims holds this location's own claim and the questions of other members.
+// claims holds this location's own claim, questions and answers. A question is a claim with Ask set. Each member answers it in its next
+// claim, which tells the asker where that member's log ended after the question was sent.
 type claims struct {
 	own           Claim
 	at            int64 // when the last claim was made
@@ -112,7 +113,7 @@ func makeClaim(m *Machine) bool {
 		Author: m.cfg.Self, End: m.progress.OwnEnd, Vouched: truncateToMillis(m.progress.Vouched), Moment: m.now.Mono + m.cfg.momentOffset(),
 		Feature: m.cfg.Feature, Answers: c.answers,
 	}
-	if m.progress.Founders == nil { // unknown founders may have logs that the summary would miss
+	if m.progress.Founders == nil { // otherwise the summary could miss the log of a location that created the fabric concurrently
 		own.Floor, own.Lags = summary(m)
 		own.Newest = truncateToMillis(m.progress.Vector.Newest()).Plus(1)
 	}

@@ -1,8 +1,8 @@
 package replication
 
 // A message carries the wall clock of its sender. If it has waited on an overloaded machine, that clock seems to be behind, and this
-// location would take its own clock to be ahead and refuse writes. So a message that may be late corrects the offset only as far as
-// no delay can explain it.
+// location would take its own clock to be ahead and refuse writes. So a message that may be late corrects the offset only by the
+// amount that its delay cannot explain.
 
 // lateAfter is the delay, in milliseconds, from which a message is no measurement of the sender's clock.
 const lateAfter = 1000
@@ -52,7 +52,7 @@ func (h *heard) clampOffset(apparent, maxDelay int64) {
 	h.offset = min(max(h.offset, apparent), apparent+maxDelay)
 }
 
-// offsetIsCurrent reports whether a peer's offset may decide about this location's clock.
+// offsetIsCurrent reports whether a peer's offset may be used to judge whether this location's clock is wrong.
 func (p *PeerStatus) offsetIsCurrent() bool {
 	return p.Connected && p.Silent >= 0 && !p.Idle && !p.Unsure
 }

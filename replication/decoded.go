@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// DecodeCache caches the dependencies of recent entries for all machines of a process. Every
-// machine receives every entry, and would otherwise decode and keep a row per member. The
+// DecodeCache caches the dependencies of recent entries for all locations that share a process. Every
+// location receives every entry, and would otherwise decode and keep a row per member. The
 // zero value is ready, and safe for concurrent use.
 type DecodeCache struct {
 	mu             sync.Mutex

@@ -81,7 +81,7 @@ type pastGap struct {
 }
 
 // sparse reports whether logs are followed at neighbours. If the fabric shrinks to a full
-// mesh, it stays true until the next start, and every log is followed at its owner.
+// mesh, it stays true until the next start, and every log is followed at the member that writes it.
 func sparse(m *Machine) bool { return m.routes.trees }
 
 // replan makes a new plan after members have changed. It limits the rate of plans with trees.

@@ -120,7 +120,7 @@ func lookupDeps(m *Machine, entry clock.Row) (clock.Vector, bool) {
 	return past.Deps, err == nil
 }
 
-// usesGenerators reports whether entries are compacted. Within one process bytes are free,
+// usesGenerators reports whether entries are compacted. Locations in one process use no network,
 // so compaction would only cost processor time.
 func usesGenerators(m *Machine) bool { return sparse(m) && !m.cfg.OneProcess }
 

@@ -5,8 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Two locations may share thousands of fabrics. Where both call a fabric idle, they suspend its heartbeat, and the ping of
-// their link shows that they are alive. The fabric then reports only as often as it renews its vouched time.
+// Two locations may share thousands of fabrics. If both consider a fabric idle, they suspend its heartbeat, and the ping of
+// their link shows that they are alive. The fabric then reports only as often as it renews its vouched time,
+// the time up to which it guarantees that its log is complete.
 
 // Intervals in milliseconds.
 const (

@@ -218,8 +218,8 @@ func (m *Machine) covered(c *claim, w clock.Vector) bool {
 }
 
 // holds reports whether the author of a claim has an entry. Vectors omit closed logs, but a
-// member has all of such a log only if it has the entry that closed it. That the log is
-// closed here says nothing about other members.
+// member has all of such a log only if it has the entry that closed it. A log is closed when
+// its writer has left or was evicted, which other members may not know yet.
 func (m *Machine) holds(c *claim, row clock.Row) bool {
 	if claimed(m, c, row.Origin) >= row.Time {
 		return true

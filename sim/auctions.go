@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, clients at all locations bid for the same lots, and occasionally seal one. A result that a location reports
+// In this workload, clients at all locations bid for the same lots, and occasionally close (seal) one. A result that a location reports
 // as final must never change.
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// In this workload, locations take the partitions of a subscription from each other and change their state tables at random. Each step stores
-// a summary of the table with the position. At every location and at any time, the cells must match the summary that it has.
+// In this workload, locations take the partitions of a subscription from each other and change their state tables at random. Each commit (step)
+// stores a summary of the table with the position. At every location and at any time, the table's keys and values (cells) must match that summary.
 
 const cellKeys = 400 // enough for a deleted range to be logged as a range
 

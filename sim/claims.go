@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// tamperClaims applies the mutants that corrupt the replication claims in a message to a location.
+// tamperClaims applies the mutants (injected bugs) that corrupt the members' progress reports (claims) in a message to a location.
 func (w *world) tamperClaims(s, from *site, msg replication.Message) replication.Message {
 	b, ok := msg.(replication.Beat)
 	if !ok {

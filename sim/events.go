@@ -1,7 +1,7 @@
 package sim
 
-// hasExpiry reports whether the documents of a collection expire. With Config.Events it publishes its changes, and transactions then
-// remove its documents.
+// hasExpiry reports whether the documents of a collection expire. With Config.Events such a collection publishes its changes, so its
+// expired documents are removed by transactions.
 func hasExpiry(collection string) bool {
 	return collection == "kv" || collection == "ttl" || collection == "late"
 }

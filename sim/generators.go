@@ -8,6 +8,7 @@ import (
 )
 
 // smallInboxBytes is an inbox size that leaves a location little room to cache the dependencies of generators.
+// The generators of a log entry are the few entries whose dependencies imply all its others.
 const smallInboxBytes = 1000
 
 // tamperGenerators is a mutant that names only the newest entry as a generator, as if it depended on all earlier ones.

@@ -22,7 +22,7 @@ import (
 
 // In this workload, all locations share one subscription of a stream, and package consumer passes its messages to consumers that connect and
 // disconnect. For each message they write a document and queue a request, in the transaction that acknowledges it, so each message ends with
-// exactly one document. Exactly the poison messages become faults, after some attempts. A second subscription sends the requests.
+// exactly one document. Exactly the poison messages become dead letters ("faults"), after some attempts. A second subscription sends the requests.
 
 const (
 	tasksName        = "tasks"
@@ -193,7 +193,7 @@ func (p *consumerPartition) run() {
 	}
 }
 
-// Receive implements the steps of package consumer.
+// Receive implements consumer.Steps.
 func (p *consumerPartition) Receive(_ context.Context, limit int) ([]task, error) {
 	for {
 		if got := p.take(limit); len(got) > 0 {
@@ -252,7 +252,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 	return out
 }
 
-// Handle implements the steps of package consumer.
+// Handle implements consumer.Steps.
 func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 	k := p.k
 	if k.stream == requestsName {
@@ -298,7 +298,7 @@ func (p *consumerPartition) result(m *task, kind string) string {
 	return fmt.Sprint(m.name, ":", kind, ":", m.payload, ":", p.k.s.name, ":", p.k.s.life, ":", p.term, ":", p.results)
 }
 
-// Failed implements the steps of package consumer. After the last attempt the message is a fault.
+// Failed implements consumer.Steps. After the last attempt the message is a fault.
 func (p *consumerPartition) Failed(_ context.Context, m task, cause error) error {
 	if !errors.Is(cause, errPoison) {
 		return cause

@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Every location applies every commit, and every subscriber polls a partition for each location. A large planet therefore runs its
-// workers at a few locations, and plans the transfer of escrow that its few random trades would not reach.
+// Every location applies every commit, and every subscriber polls a partition for each location. A run with many locations therefore has
+// consumers and pipelines (workers) at only a few. It also forces a transfer of escrow, which its few random trades would not cause.
 
 const (
 	maxSmallPlanet = 32 // locations
@@ -15,7 +15,7 @@ const (
 	largeSlowdown  = 4  // factor on the pauses of workers
 )
 
-// Large reports whether the planet has so many locations that only a few of them run the workers of Global.
+// Large reports whether the run has so many locations that only a few of them run the workers of Global.
 func (c Config) Large() bool { return c.Locations > maxSmallPlanet }
 
 func (c Config) runsWorkers(s *site) bool {
@@ -31,7 +31,7 @@ func (k *subscriber) nextPause() int64 {
 	return pause
 }
 
-// demandEscrow buys at a location that sees a stock, whose rights are most likely elsewhere, and restocks at another.
+// demandEscrow restocks at one location and buys at another, which most likely has to request escrow for the purchase.
 func demandEscrow(rng *random, list []*site) {
 	const key, restock = "s0", 10
 	if len(list) == 0 {

@@ -75,7 +75,7 @@ func (s *site) gate(e cluster.Gate) {
 }
 
 // checkLeft checks that the remaining members have every commit of the locations that left gracefully, and that every
-// commit of an evicted location is either with them or salvaged.
+// commit of an evicted location is either with them or salvaged (set aside by that location when it returned).
 func (w *world) checkLeft() {
 	for _, last := range w.member.left {
 		if end, closed := w.ledger.End(last.Origin); !closed || end < last.Time {

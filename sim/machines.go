@@ -35,7 +35,7 @@ func (h *host) open(rng *random, mutant string) (moved bool) {
 	return moved
 }
 
-// hasStreams reports whether a location holds up its ends of streams.
+// hasStreams reports whether a location keeps its replication connections open.
 func (n *network) hasStreams(s *site) bool { return s.up || s.host.moving }
 
 // failovers injects takeovers, which reset the streams of a location, or moves, which keep them.

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, some documents have a home and some values are unique, and all locations compete for the same ones. Ownership
+// In this workload, some documents have one writing location at a time and some values are unique. All locations compete for both. Ownership
 // is requested and granted by the production code (fabric.Acquisition, Promises.PrepareGrants), which this file drives.
 
 const (
@@ -27,7 +27,7 @@ func ownedCollections() []fabric.CollectionSpec {
 		{Name: lotsName, Type: fabric.DocumentCollection}}
 }
 
-// ownedBy declares the promises of a collection, with the location that makes it as their owner.
+// ownedBy declares the constraints of a collection, with the location that creates it as their owner.
 func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec {
 	var p schema.Promises
 	switch c.Name {

@@ -5,8 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// pipelineTables are the state tables as a pipeline at one location sees them. The feature level of cells arrives during the run, so
-// records convert under faults.
+// pipelineTables are the state tables as a pipeline at one location sees them. Replicated tables become available during the run, as in
+// an upgrade, so pipelines migrate their state from one record to a table while faults are injected.
 type pipelineTables struct {
 	*fabric.Tables
 	k    *simPipeline

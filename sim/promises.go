@@ -29,7 +29,7 @@ type declarationVector struct {
 	at          clock.Vector
 }
 
-// activate continues the activation of the promises that this location owns.
+// activate continues the activation of the constraints (promises) that this location owns.
 func (s *site) activate() {
 	for more := s.serves(); more; {
 		var change fabric.SchemaChange

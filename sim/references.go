@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Two chains of collections refer to one another, one by each rule for concurrent removals. Clients everywhere add and remove a few
-// documents of both.
+// This workload has two chains of references. If a parent is removed while a child is added, one chain keeps the parent and the other
+// hides the child. Clients everywhere add and remove a few documents of both.
 
 // links returns the references between these collections, parents first.
 func links() []check.Link {
@@ -149,7 +149,7 @@ func (s *site) removeOrphans() {
 	s.remove(writes)
 }
 
-// remove commits the removals that upkeep has found.
+// remove commits the removals that background maintenance has found.
 func (s *site) remove(writes []fabric.Write) {
 	if len(writes) > 0 {
 		s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) {
@@ -189,7 +189,7 @@ func removalWins(key, record []byte) ([]byte, bool) {
 	return record, true
 }
 
-// forgetsParent reports whether a mutant would fold a document too early: it is removed and hidden, and only its own stamps
+// forgetsParent reports whether a mutant would discard a document's merge metadata too early: it is removed and hidden, and only its own stamps
 // are known to be stable.
 func (s *site) forgetsParent(record []byte, doc *crdt.Document) bool {
 	return codec.RecordHidden(record) && doc.Root().State == crdt.Absent && doc.Stable(s.core.Stable())

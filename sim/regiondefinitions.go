@@ -32,7 +32,8 @@ func placedSpec(name, placement string) fabric.CollectionSpec {
 	return spec
 }
 
-// definitionWork changes definitions in the parent while regions are written, copies them, and checks what members call active.
+// definitionWork changes schemas in the parent fabric while clients write to its regions, and copies the changes to the regions.
+// It checks that every constraint (promise) that a member reports as active holds.
 type definitionWork struct {
 	p        *planet
 	notes    int
@@ -242,7 +243,7 @@ func (d *definitionWork) unsettled(s *site) string {
 	return ""
 }
 
-// checkEnd verifies that the parent leads to the rows of every region, and has nothing of them itself.
+// checkEnd verifies that the parent's schema routes to every regional collection, and that the parent stores no regional data.
 func (d *definitionWork) checkEnd() {
 	p := d.p
 	for _, w := range p.regions() {

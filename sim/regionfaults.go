@@ -35,7 +35,7 @@ func (p *planet) planFaults() {
 	plan("anchor", 15_000_000, func(string) { pick(&p.rng, p.scopes).moveAnchor(&p.rng) })
 }
 
-// sitesAt lists the scopes of a location.
+// sitesAt lists a location's replicas, one for each scope (the parent fabric or a region) that it holds.
 func (p *planet) sitesAt(location string) (sites []*site) {
 	for _, w := range p.scopes {
 		if s := w.siteNamed(location); s != nil {

@@ -12,7 +12,8 @@ import (
 // retryAfter is how long a member waits for the outcome of a step before it plans it again, in microseconds.
 const retryAfter = 500_000
 
-// regionMember takes the place of regionschema.Copier and subject.Runner at one site.
+// regionMember takes the place of regionschema.Copier and subject.Runner at one replica of a region. It copies schemas, and moves and erases
+// the data of persons (subjects).
 type regionMember struct {
 	p        *planet
 	s        *site
@@ -55,7 +56,7 @@ func (m *regionMember) commit(hash string, t *fabric.Transaction) {
 	}
 }
 
-// plan commits what a function plans on the current state.
+// plan commits the transaction that next derives from the current state.
 func (m *regionMember) plan(hash string, next func(*subject.State) (*fabric.Transaction, error)) {
 	state := m.open()
 	defer state.Close()

@@ -17,11 +17,11 @@ import (
 const (
 	personsName  = "persons"
 	canaryPrefix = "canary" // of every regional key and value
-	livePersons  = 3        // few, so that requests, moves and erasures meet
+	livePersons  = 3        // few, so that requests, moves and erasures race
 	maxHops      = 64       // of redirects and links; only a mutant makes a cycle
 )
 
-// person is a data subject under all its names.
+// person is a data subject: the owner of some regional documents. Its name is their key prefix, and changes with each move to another region.
 type person struct {
 	canary  string   // occurs in each of its names and values
 	names   []string // the first, and the target of every attempt to move
@@ -39,7 +39,7 @@ type personWrite struct {
 	stamp clock.Stamp // zero unless it was acknowledged
 }
 
-// kept reports whether the write was acknowledged and no eviction has taken it.
+// kept reports whether the write was acknowledged and not lost in an eviction.
 func (w *personWrite) kept() bool {
 	end, closed := w.scope.ledger.End(w.stamp.Origin)
 	return !w.stamp.IsZero() && (!closed || w.stamp.Time <= end)
@@ -185,7 +185,7 @@ func (p *planet) search(s *site, text string) (record string, found bool) {
 
 func personKeys(name string) []string { return []string{name, name + ":a", name + ":b"} }
 
-// fieldsOf returns the fields of all documents under a name, whether or not it is open.
+// fieldsOf returns the fields of all documents under a name, even if its person is moving, moved or erased.
 func (p *planet) fieldsOf(s *site, name string) map[string]bool {
 	fields := map[string]bool{}
 	for _, key := range personKeys(name) {

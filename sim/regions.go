@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// planet is a run with regions. Each scope is a world with its own members, logs and ledger. The worlds share time, trace and
+// planet is a run with a parent fabric and its regions, child fabrics that only some locations hold.
+// Each of these fabrics (a scope) is a world with its own members, logs and ledger. The worlds share time, trace and
 // report, and their sites of one name form a location.
 type planet struct {
 	*schedule
@@ -172,7 +173,7 @@ func (p *planet) fail(property check.Property, s *site, format string, args ...a
 	s.w.fail(property, s, "%s: %s", cmp.Or(s.w.scope.region, "parent"), fmt.Sprintf(format, args...))
 }
 
-// ok reports an error that must not happen.
+// ok reports whether err is nil, and fails the run otherwise.
 func (p *planet) ok(s *site, err error) bool {
 	if err != nil {
 		p.fail(check.Delivery, s, "%v", err)

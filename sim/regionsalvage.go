@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// salvager stands in for the salvage file and fabric.Recommit, which need a running location. The core decides, as for any
-// write, whether a subject takes a salvaged one.
+// salvager commits again the writes that a location had not replicated when it was evicted.
+// It stands in for the salvage file and fabric.Recommit, which need a running location. The core decides, as for any
+// write, whether to refuse one because its person (data subject) was moved or erased.
 type salvager struct {
 	p       *planet
 	s       *site
@@ -76,7 +77,7 @@ func (v *salvager) collect() {
 	v.clean()
 }
 
-// clean removes closed subjects from the file.
+// clean removes the writes of erased and moved subjects from the file.
 func (v *salvager) clean() {
 	v.file = slices.DeleteFunc(v.file, func(w ownWrite) bool {
 		code := codeOf(v.p.members[v.s].fence(w.Key))

@@ -42,7 +42,7 @@ func (w *world) planShared(s *site) {
 	}
 }
 
-// subscriber is one location's part in a global subscription. It runs the step machines of package partition in virtual time.
+// subscriber is one location's part in a global subscription. It runs the state machines of package partition in virtual time.
 type subscriber struct {
 	subscriptionSpec
 	s               *site
@@ -56,7 +56,7 @@ type subscriber struct {
 	terms           int                           // the number of terms (periods of ownership of a partition) that it has generated
 	won             map[string]int                // committed claims, by the key of the partition
 	lastCheckpoint  clock.Time                    // the time of the last checkpoint that was committed here
-	foundersKnownAt int64                         // when it first knew all founders of the fabric
+	foundersKnownAt int64                         // when it first knew all locations that created the fabric (its founders)
 }
 
 // storedPartition is the stored state of a partition.
@@ -67,7 +67,7 @@ type storedPartition struct {
 	state      []byte
 }
 
-// resetIfRestarted reports whether the location has a new core since the last call, and then resets the step machines.
+// resetIfRestarted reports whether the location has a new core since the last call, and then resets the state machines.
 func (k *subscriber) resetIfRestarted() bool {
 	if k.core == k.s.core {
 		return false
@@ -234,8 +234,8 @@ func (k *subscriber) commitClaim(c *partition.Claim) {
 	})
 }
 
-// lastStep cuts an owner of partitions off from all locations but one, and evicts it once that location has its last step. The partitions
-// must continue from that step.
+// lastStep cuts an owner of partitions off from all locations but one, and evicts it once that location has its last checkpoint. The partitions
+// must continue from that checkpoint.
 func (w *world) lastStep(rng *random) {
 	s, list := w.victim(rng), w.serving()
 	if w.lone || s == nil || len(list) < 3 {

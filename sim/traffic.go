@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Load is a planet without random faults whose locations write small documents at a steady rate.
+// Load describes a run without random faults whose locations write small documents at a steady rate.
 type Load struct {
 	Seed      uint64
 	Locations int

@@ -1,8 +1,9 @@
 // Package stream reads the streams of a fabric and stores the state of their local subscriptions: positions, acknowledgements and dead letters.
-// It checks no rights and starts no goroutine.
+// It checks no permissions and starts no goroutine.
 //
 // Package subscription decides which consumer receives which message, package delivery runs that machine over a Cursor, and package partition
-// adds the subscriptions that all locations share.
+// adds the subscriptions that all locations share. Package parking stores delayed and failed messages aside ("parks" them) and recalls
+// them when they are due, so that a position can advance past them.
 //
 // # Guarantees
 //

@@ -38,7 +38,7 @@ func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View,
 	return view, err
 }
 
-// open is In for readers. Asking whether the table may grow would have the tenant's storage measured again.
+// open is In for readers. It leaves Accepts unset, because computing that can measure the tenant's storage again.
 func (t ParkedTable) open(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	streams := t.Log.Core.Streams()
 	table, err := streams.Tables().Open(v, t.ID)
@@ -63,7 +63,7 @@ func (t ParkedTable) Summary(v *fabric.View, coll *fabric.Collection) (parking.S
 	return view.Summary()
 }
 
-// Writes returns the cells of a commit, which go with the write of its position.
+// Writes returns a commit's changes to the table, which are stored together with its position.
 func (t ParkedTable) Writes(c *parking.Commit) []fabric.CellsWrite {
 	if c.Cells.Empty() && !c.Drop {
 		return nil

@@ -1,18 +1,19 @@
 // Package plan computes the topology of a fabric: which locations keep a link, and from
-// which neighbour each location gets each log.
+// which neighbour (its feeder) each location gets each log. Every member writes one log, so a
+// clock.Origin identifies both a member and its log.
 //
 // # Shapes
 //
-// Up to Shape.Mesh members, the plan is the complete graph and every origin (the author of a log) feeds every member. Above that,
+// Up to Shape.Mesh members, the plan is the complete graph and every member sends its log directly to all others. Above that,
 // a location links to its nearest neighbours, to the nearest one in each direction, and to some far ones. The log of each member
-// travels down a shortest-path tree over these links. Busy relays cost more, which spreads the load.
+// travels down a shortest-path tree over these links, with that member as the root. Busy relays cost more, which spreads the load.
 //
 // # Guarantees
 //
 //   - The plan is a pure function of the members and the shape: locations that
 //     know the same members have the same plan, without a message.
 //   - The links connect all members, and each tree reaches all of them.
-//   - An origin has at most Shape.Children children, unless removing it would
+//   - A root has at most Shape.Children children, unless removing it would
 //     split the graph into more parts than that.
 //
 // # What is not guaranteed

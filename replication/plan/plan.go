@@ -15,10 +15,10 @@ type Shape struct {
 	Near       int // links to the nearest locations
 	Directions int // compass sectors, each with a link to its nearest location
 	Far        int // links to locations further away
-	Children   int // the most locations that the author of a log (its origin) feeds directly
+	Children   int // the most children of the root of a tree
 }
 
-// Default returns the shape that planets use.
+// Default returns the shape that is used in production.
 func Default() Shape { return Shape{Mesh: 32, Near: 4, Directions: 8, Far: 8, Children: 4} }
 
 // MaxMembers is the largest number of members with planned links.

@@ -14,7 +14,8 @@ const (
 	unreachable   = math.MaxInt32 / 4
 )
 
-// treeBuilder computes the trees one after another.
+// treeBuilder computes one tree per member. That member is the root, and its log is relayed along the tree to all others.
+// Members are identified by their index in Plan.members.
 type treeBuilder struct {
 	*Plan
 	load      []int64 // children of each member in the trees so far
@@ -25,26 +26,25 @@ type treeBuilder struct {
 	dist      []int64 // from the root of the last call of paths
 }
 
-// buildTrees computes the tree along which each member's log is relayed. A tree lists the parent (feeder) of each member. The parameter
-// limits the children of the root.
-func (p *Plan) buildTrees(children int) {
+// buildTrees stores all trees in p.feeders, each as the list of every member's parent. maxChildren limits only the root.
+func (p *Plan) buildTrees(maxChildren int) {
 	n := len(p.members)
 	t := &treeBuilder{Plan: p, load: make([]int64, n), price: make([]int64, n), distances: make([]int32, n*n), dist: make([]int64, n)}
 	p.feeders = make([]uint16, n*n)
-	from := make([]uint16, n)
+	parents := make([]uint16, n)
 	for a := range n {
-		t.paths(a, p.links[a], from)
+		t.paths(a, p.links[a], parents)
 		for b, d := range t.dist {
 			t.distances[a*n+b] = int32(min(d, unreachable))
 		}
 	}
-	for log := range n {
+	for root := range n {
 		t.setPrices()
-		tree := p.feeders[log*n : (log+1)*n]
-		t.buildTree(log, children, tree)
+		tree := p.feeders[root*n : (root+1)*n]
+		t.buildTree(root, maxChildren, tree)
 		t.trees++
 		for at, parent := range tree {
-			if at != log {
+			if at != root {
 				t.load[parent]++
 			}
 		}
@@ -65,41 +65,41 @@ func (t *treeBuilder) setPrices() {
 	}
 }
 
-// buildTree computes the tree of one log. If the chosen children do not reach all members,
+// buildTree computes the tree of one root. If the root's chosen children do not reach all members,
 // it replaces some of them.
-func (t *treeBuilder) buildTree(log, children int, tree []uint16) {
-	chosen := t.children(log, children)
+func (t *treeBuilder) buildTree(root, maxChildren int, tree []uint16) {
+	chosen := t.pickChildren(root, maxChildren)
 	var forced []uint16
 	for {
-		t.paths(log, chosen, tree)
-		missing := slices.IndexFunc(t.links[log], func(i uint16) bool { return t.dist[i] == math.MaxInt64 })
+		t.paths(root, chosen, tree)
+		missing := slices.IndexFunc(t.links[root], func(i uint16) bool { return t.dist[i] == math.MaxInt64 })
 		if missing < 0 {
 			return
 		}
-		forced = append(forced, t.links[log][missing])
+		forced = append(forced, t.links[root][missing])
 		rest := slices.DeleteFunc(slices.Clone(chosen), func(i uint16) bool { return slices.Contains(forced, i) })
-		chosen = append(slices.Clone(forced), rest[:min(len(rest), max(children-len(forced), 0))]...)
+		chosen = append(slices.Clone(forced), rest[:min(len(rest), max(maxChildren-len(forced), 0))]...)
 	}
 }
 
-// children greedily picks the members that the origin (author) of a log feeds directly, to minimise the sum of
+// pickChildren greedily picks the children of the root, to minimise the sum of
 // distances to all members.
-func (t *treeBuilder) children(log, limit int) []uint16 {
+func (t *treeBuilder) pickChildren(root, limit int) []uint16 {
 	n := len(t.members)
 	best := make([]int64, n)
 	for i := range best {
 		best[i] = unreachable
 	}
 	var chosen []uint16
-	for len(chosen) < min(limit, len(t.links[log])) {
+	for len(chosen) < min(limit, len(t.links[root])) {
 		bestSum, next := int64(math.MaxInt64), uint16(0)
-		for _, c := range t.links[log] {
+		for _, c := range t.links[root] {
 			if slices.Contains(chosen, c) {
 				continue
 			}
 			sum := int64(0)
 			for to := range n {
-				sum += min(best[to], t.via(log, int(c), to))
+				sum += min(best[to], t.costVia(root, int(c), to))
 			}
 			if sum < bestSum {
 				bestSum, next = sum, c
@@ -107,34 +107,34 @@ func (t *treeBuilder) children(log, limit int) []uint16 {
 		}
 		chosen = append(chosen, next)
 		for to := range n {
-			best[to] = min(best[to], t.via(log, int(next), to))
+			best[to] = min(best[to], t.costVia(root, int(next), to))
 		}
 	}
 	return chosen
 }
 
-// via estimates how long a log takes to reach a member through a child of its origin.
-func (t *treeBuilder) via(log, child, to int) int64 {
-	if to == log {
+// costVia estimates the cost of the path from the root to a member through one child of the root.
+func (t *treeBuilder) costVia(root, child, to int) int64 {
+	if to == root {
 		return 0
 	}
 	n := len(t.members)
-	first, rest := t.delay(log, child)+hopCost, int64(t.distances[child*n+to])
+	first, rest := t.delay(root, child)+hopCost, int64(t.distances[child*n+to])
 	if to == child {
 		return first
 	}
-	if int64(t.distances[child*n+log])+int64(t.distances[log*n+to]) <= rest {
-		rest += backtrackCost // that path leads back through the origin
+	if int64(t.distances[child*n+root])+int64(t.distances[root*n+to]) <= rest {
+		rest += backtrackCost // that path leads back through the root
 	}
 	return first + t.price[child] + rest
 }
 
-// paths runs Dijkstra's algorithm from root, with the first hop restricted to first.
-func (t *treeBuilder) paths(root int, first, from []uint16) {
+// paths runs Dijkstra's algorithm from root, with the first hop restricted to the members in first. It fills t.dist and parents.
+func (t *treeBuilder) paths(root int, first, parents []uint16) {
 	for i := range t.dist {
 		t.dist[i] = math.MaxInt64
 	}
-	t.dist[root], from[root] = 0, uint16(root)
+	t.dist[root], parents[root] = 0, uint16(root)
 	t.heap = append(t.heap[:0], candidate{0, uint16(root)})
 	for len(t.heap) > 0 {
 		c := t.heap.pop()
@@ -150,7 +150,7 @@ func (t *treeBuilder) paths(root int, first, from []uint16) {
 		}
 		for _, to := range next {
 			if cost := c.cost + t.delay(at, int(to)) + hopCost + price; cost < t.dist[to] {
-				t.dist[to], from[to] = cost, uint16(at)
+				t.dist[to], parents[to] = cost, uint16(at)
 				t.heap.push(candidate{cost, to})
 			}
 		}

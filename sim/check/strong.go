@@ -58,7 +58,7 @@ func (a *Access) Found(n int64) { a.value = n; a.Wrote() }
 // Refused records that a write certainly had no effect.
 func (a *Access) Refused() { a.write = false }
 
-// Forget excludes a document from all checks, because its home was lost or rolled back with writes that no other
+// Forget excludes a document from all checks, because its owning location was lost or rolled back with writes that no other
 // location has.
 func (r *Registers) Forget(document string) {
 	delete(r.documents, document)

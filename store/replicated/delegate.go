@@ -10,7 +10,7 @@ import (
 
 var errDelegateClosed = fmt.Errorf("%w: this machine has returned the delegation", kv.ErrClosed)
 
-// Delegate is the store as a machine that has a Grant sees it. It ends with its context, with Close, when a batch that it
+// Delegate is the handle through which a follower with a Grant reads and writes the store. It ends with its context, with Close, when a batch that it
 // has sent fails, and before any batch of a successor is applied. Its reads and writes then fail as those of an Owner do.
 type Delegate struct {
 	guardedStore

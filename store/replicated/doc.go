@@ -1,12 +1,13 @@
 // Package replicated keeps the stores of several machines equal, by sending every batch through a raft log.
 //
-// The leader of the log commits a claim, and gets an Owner: a kv.DB whose Apply returns when a majority has the batch
+// The leader of the log commits a claim, a record that begins its epoch as the writer.
+// It gets an Owner: a kv.DB whose Apply returns when a majority has the batch
 // on disk and this machine has applied it. Every machine applies the same batches in the same order.
 //
 // # Guarantees
 //
 //   - A store holds only committed batches. Nothing is ever rolled back, and any machine can serve a copy.
-//   - A batch counts only while the claim of its Owner is the latest in the log.
+//   - A batch takes effect only while the claim of its Owner is the latest in the log.
 //   - If Owner.Confirm returns nil, no later Owner existed when it was called. This assumes that the monotonic clocks
 //     of two machines differ by less than a tenth in speed. Writes assume nothing about clocks.
 //   - An Owner never reads a batch of a later one: its reads fail once it has ended.

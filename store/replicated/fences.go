@@ -16,9 +16,10 @@ const fenceBytes = 8
 
 func encodeFence(grant uint64) []byte { return binary.BigEndian.AppendUint64(nil, grant) }
 
-// fences ends the delegates of one machine at the right entries. The lock of the state machine guards it.
+// fences ends the delegates of one machine when the log reaches their revocation (a fence) or the end of the epoch.
+// The lock of the state machine guards it.
 type fences struct {
-	// grants has those of this epoch that were used here or revoked, by number. The value is nil after the fence.
+	// grants holds the grants of this epoch that were used here or revoked, by number. The value is nil after the fence.
 	grants  map[uint64]*Delegate
 	skipped uint64 // the last entry that the replica has not seen
 }
@@ -46,7 +47,7 @@ func (f *fences) register(d *Delegate, token Token, epoch uint64) error {
 	return nil
 }
 
-// apply takes the data of a lease record.
+// apply ends the delegate that a fence revokes. It ignores record data that is not a fence.
 func (f *fences) apply(data []byte) {
 	if len(data) != fenceBytes {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// guardedStore is the store as a writer, an Owner or a Delegate, reads it. The store goes on to follow the next writer.
-// A writer ends before the first such batch is applied, and each read checks that after it has fixed its view. So no read
+// guardedStore is the read side of a writer (an Owner or a Delegate). The underlying store later applies the batches of the next writer.
+// A writer ends before the first such batch is applied, and each read checks for that end after it has taken its snapshot. So no read
 // returns data of a successor.
 type guardedStore struct {
 	*pebble.DB

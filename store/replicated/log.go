@@ -71,7 +71,7 @@ func (l *Log) Bootstrap(store kv.DB, group uint64, self Member) error {
 	if last, err := l.LastIndex(); err != nil || last > 0 {
 		return err
 	}
-	if err := checkWhole(store); err != nil {
+	if err := checkNotPartial(store); err != nil {
 		return err
 	}
 	if err := applySynced(store, Position{Group: group}.addTo(store.NewBatch())); err != nil {

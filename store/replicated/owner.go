@@ -23,7 +23,7 @@ const (
 // marked kv.ErrSync, because the outcome of the last batches is unknown.
 var ErrDeposed = errors.New("this machine no longer owns the location")
 
-// Owner is the store as the one machine that may write sees it. It is useless after its first failure.
+// Owner is the leader's handle for reading and writing the store. It cannot be used after its first failure.
 type Owner struct {
 	guardedStore
 	replica   *Replica
@@ -130,7 +130,7 @@ func (o *Owner) commit(kind recordKind, data []byte) error {
 	return nil
 }
 
-// append returns the future of the last part, which counts only if all others did.
+// append returns the future of the last part, which takes effect only if all others did.
 func (o *Owner) append(kind recordKind, data []byte) raft.ApplyFuture {
 	o.appending.acquire()
 	defer o.appending.release()
@@ -144,7 +144,7 @@ func (o *Owner) append(kind recordKind, data []byte) raft.ApplyFuture {
 	return o.replica.raft.Apply(r.encode(), 0)
 }
 
-// await ends the owner unless the record counts.
+// await submits a record and waits until it is applied. If the record fails or is rejected as stale, the owner ends.
 func (o *Owner) await(submit func() raft.ApplyFuture) (raft.ApplyFuture, error) {
 	var future raft.ApplyFuture
 	err := o.replica.await(o.ctx, func() raft.Future {

@@ -54,7 +54,7 @@ func PositionOf(store kv.Reader) (Position, error) {
 
 // Detach makes a copy of a replicated store an ordinary one.
 func Detach(store kv.DB) error {
-	if err := checkWhole(store); err != nil {
+	if err := checkNotPartial(store); err != nil {
 		return err
 	}
 	b := store.NewBatch()
@@ -62,7 +62,7 @@ func Detach(store kv.DB) error {
 	return applySynced(store, b)
 }
 
-func checkWhole(store kv.Reader) error {
+func checkNotPartial(store kv.Reader) error {
 	p, err := PositionOf(store)
 	if p.Partial {
 		return errPartial

@@ -38,7 +38,8 @@ func (o *Owner) ReadIndex() (Commit, error) {
 	return o.latestCommit()
 }
 
-// latestCommit waits for a batch that is being applied. It may already be visible here, and no follower may show it first.
+// latestCommit returns the last commit that changed the store, including a batch that is being applied and may already be visible.
+// It waits for that batch, so that no follower shows it before the owner does.
 func (o *Owner) latestCommit() (Commit, error) {
 	latest := *o.replica.state.latest.Load()
 	if err := o.replica.Await(o.ctx, latest); err != nil {

@@ -43,7 +43,7 @@ func (m *stateMachine) skipTo(index uint64) {
 	}
 }
 
-// outcome is what the machine that appended a record learns of it.
+// outcome is the result of applying a record. Raft returns it to the Owner that appended the record.
 type outcome struct {
 	err           error
 	previousEpoch uint64
@@ -145,7 +145,7 @@ func (m *stateMachine) StoreConfiguration(index uint64, _ raft.Configuration) {
 	m.Apply(&raft.Log{Index: index, Type: raft.LogConfiguration})
 }
 
-// Snapshot implements raft.FSM. The position may be ahead of raft's index, which only asks more of the store.
+// Snapshot implements raft.FSM. The position may be ahead of raft's index, which is safe: Restore then requires a more recent store.
 func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	m.applying.acquire()
 	defer m.applying.release()

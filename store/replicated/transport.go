@@ -20,7 +20,7 @@ const (
 	pooledConns = 3
 )
 
-// transport is raft's own over the connections of the configuration.
+// transport wraps raft's network transport, which runs over Config.Listener and Config.Dial.
 type transport struct {
 	*raft.NetworkTransport
 	replica *Replica
@@ -38,7 +38,7 @@ func (t transport) SetHeartbeatHandler(func(raft.RPC)) {
 
 // AppendEntries implements raft.Transport.
 func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
-	// A follower would also commit entries of its own beyond those that the request has compared.
+	// Without this limit, a follower would also commit entries of its own beyond those that the request has compared.
 	last := request.PrevLogEntry + uint64(len(request.Entries))
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
 	// A follower must not show a batch that a later read at the owner would miss.

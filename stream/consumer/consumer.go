@@ -24,7 +24,7 @@ type Database interface {
 	Forward(ctx context.Context, m *stream.LeasedMessage, to string, messages []Message) error
 }
 
-// Consumer is this location's part of a subscription of a function or pipeline. The locations share a global subscription, so each message is handled
+// Consumer reads a subscription for a function or pipeline at this location. The locations share a global subscription, so each message is handled
 // once across all locations: where it was published, as long as that location is up. The messages of a local stream stay at their location.
 type Consumer struct {
 	Fabric       *fabric.Fabric
@@ -39,10 +39,10 @@ type Consumer struct {
 
 const (
 	pullWait     = 20 * time.Second // how long a pull waits for messages before the subscription is looked up again
-	pullLease    = time.Hour        // long enough for a batch and all its retried halves; leases also end when the location stops
+	pullLease    = time.Hour        // must outlast a batch even if Run splits and retries it; leases are in memory, so a restart does not wait for them
 	maxPullBytes = 8 << 20
 
-	// declareAfter is how long a consumer waits for the subscription that a deployment declares, before it declares the subscription itself.
+	// declareAfter is how long a consumer waits for the deployment of its function or pipeline to create the subscription, before doing so itself.
 	declareAfter = 5 * time.Second
 )
 
@@ -71,15 +71,15 @@ func (c Consumer) Consume(ctx context.Context, h Handler[stream.LeasedMessage], 
 	return Run(ctx, s, maxBatch)
 }
 
-// session is one run of a consumer.
+// session pulls the messages for one call of Run, and remembers them so that the unhandled ones can be released.
 type session struct {
 	Handler[stream.LeasedMessage]
 	consumer Consumer
 	held     []stream.LeasedMessage // the messages of the last pull
 }
 
-// Receive implements Steps. It waits while the location refuses writes: a request that a handler sent then could not be acknowledged, and
-// would be sent again.
+// Receive implements Steps. It waits while the location refuses writes: no message could be acknowledged then, so the handler would
+// repeat its side effects, such as HTTP requests.
 func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessage, error) {
 	c := &s.consumer
 	for checks := 1; ; checks++ {
@@ -100,7 +100,8 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 			err = ctx.Err() // a cancelled pull returns no messages
 		case errcode.From(err).Code != errcode.SubscriptionNotFound:
 			return nil, err
-		case c.Clock.WallMs() < c.Since+declareAfter.Milliseconds() && c.Fabric.Scope.Region == "": // no deployment declares it in a region
+		case c.Clock.WallMs() < c.Since+declareAfter.Milliseconds() && c.Fabric.Scope.Region == "":
+			// The deployment is about to declare the subscription. It never does so in a region, where the consumer declares it at once.
 			err = env.Sleep(ctx, c.Clock, waitDelay(checks))
 		default:
 			err = c.Declare(ctx, time.UnixMilli(c.Since).UTC().Format(time.RFC3339Nano))
@@ -137,8 +138,8 @@ func Retry(m *stream.LeasedMessage, minDelay time.Duration) error {
 }
 
 // DeadLetter acknowledges a message and publishes a fault (an error record) for it, in one transaction. The fault holds
-// the reason, the message as an event, and the JSON members in origin, which identify the handler.
-func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reason string, origin ...value.Member) error {
+// the reason, the message as an event, and the JSON fields in handlerFields, which identify the handler.
+func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reason string, handlerFields ...value.Member) error {
 	coll, ok := c.Fabric.Collection(c.Stream)
 	if err := stream.EnsureDerived(ctx, c.Fabric, c.DeadLetters, ok && coll.Local, c.Stream); err != nil { // a user may have dropped it
 		return MarkUnavailable(err)
@@ -148,16 +149,16 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 		return MarkUnavailable(c.DB.Forward(ctx, m, c.DeadLetters, nil))
 	}
 	forward := func(key, reason string, event value.Value) error {
-		fault := value.Object(origin...).With("error", value.String(reason)).With("event", event)
+		fault := value.Object(handlerFields...).With("error", value.String(reason)).With("event", event)
 		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{{Key: key, Value: fault, Depth: depth + 1, Fault: true}})
 	}
-	if c.subjectClosed(m) { // the fault would bring erased data back
+	if c.subjectErasedOrMoved(m) { // the fault would bring erased data back
 		return MarkUnavailable(forward("", ClosedSubject, value.Object(envelope(c.Stream, m)...)))
 	}
 	err := forward(string(m.Key), reason, Event(c.Stream, m))
 	if IsTooLarge(err) { // without a fault the message would block its subscription forever
 		subject := ""
-		if c.Fabric.Scope.Region != "" { // the reason can quote the data
+		if c.Fabric.Scope.Region != "" { // the reason can quote personal data, so the fault's key must still name the data subject
 			subject, _ = region.SubjectOf(string(m.Key))
 		}
 		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Stream, m)...))
@@ -165,17 +166,19 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 	return MarkUnavailable(err)
 }
 
-// ClosedSubject is the reason of a fault that omits its data.
+// ClosedSubject is the error text of a dead letter whose content is left out because SubjectClosed is true.
 const ClosedSubject = "the data subject was erased or has moved, so this fault has none of its data"
 
-// SubjectClosed reports whether the data subject of a key was erased from a region, or has left it.
+// SubjectClosed reports whether the person that a key belongs to (its data subject) was erased from the region, or has moved to another.
+// A region is a child fabric for data that only some locations may store. It must not store that person's data again.
 func SubjectClosed(in fabric.Scope, v *fabric.View, key string) bool {
 	code := fabric.CodeOf(in.CheckSubject(v, key))
 	return code == fabric.SubjectErased || code == fabric.SubjectMoved
 }
 
-// subjectClosed asks the top-level members of a message whose key names no data subject.
-func (c Consumer) subjectClosed(m *stream.LeasedMessage) bool {
+// subjectErasedOrMoved applies SubjectClosed to the key of a message. If the key names no data subject, it tries the value of each
+// top-level field of the JSON payload as a key instead.
+func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage) bool {
 	if c.Fabric.Scope.Region == "" {
 		return false
 	}

@@ -40,7 +40,7 @@ func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedM
 // round is a session that holds its deferred messages until they are due.
 type round struct {
 	session
-	deferred []stream.Receipt // the window of the subscription bounds them
+	deferred []stream.Receipt // bounded by the subscription's limit on unacknowledged messages
 	keys     map[string]bool  // the keys of the deferred messages
 	start    time.Duration    // monotonic time of the first deferral
 	wasted   time.Duration    // time spent in transactions that needed the unreachable location

@@ -23,7 +23,7 @@ type Message struct {
 	Fault      bool // sets delivery.Tag.Fault; a message that joins a transaction loses it
 }
 
-// MaxDepth limits a chain of functions and pipelines that publish for each other, which ends loops.
+// MaxDepth limits a chain of functions and pipelines that trigger each other through messages, so that a loop ends.
 const MaxDepth = 16
 
 // Depth returns the length of the chain of functions and pipelines that has produced a message.
@@ -53,10 +53,10 @@ func envelope(streamName string, m *stream.LeasedMessage) []value.Member {
 		{Name: "publishedAt", Value: value.Int(m.Stamp.Time.Millis())}, {Name: "attempt", Value: value.Int(int64(m.Failed) + 1)}}
 }
 
-// maxLevels bounds the levels of an event, because a key that did not come by MQTT can have any number of slashes.
+// maxLevels bounds the topic levels of an event, because a key that did not come by MQTT can have any number of slashes.
 const maxLevels = 1024
 
-// Event returns a message of a stream in the form that functions and faults show.
+// Event returns a message of a stream as the JSON object that functions receive and dead letters contain.
 func Event(streamName string, m *stream.LeasedMessage) value.Value {
 	topic := stream.TopicOf(streamName, string(m.Key))
 	var levels []value.Value

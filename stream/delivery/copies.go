@@ -38,7 +38,7 @@ func (s *runner) copyOf(id subscription.ID) (parking.Copy, error) {
 	return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.Copy()}, nil
 }
 
-// message reads a message of the window from the stream or from its copy. The caller does not hold mu.
+// message reads a message of the window from the stream or from its parked copy. The caller does not hold mu.
 func (s *runner) message(id subscription.ID) (m Message, found bool, err error) {
 	if !id.Recalled() {
 		return s.reader.message(id)
@@ -65,7 +65,7 @@ func (c *Consumer) Recalled(ref parking.Ref) (subscription.ID, bool) {
 	return c.runner.lot.ID(ref)
 }
 
-// IsParked reports whether a message is parked, or on its way into or out of parking. It asks the window before the cells, so it does not
+// IsParked reports whether a message is parked, or on its way into or out of parking. It checks memory before the stored table, so it does not
 // miss a message that a concurrent commit parks.
 func (c *Consumer) IsParked(id subscription.ID, ref parking.Ref) (bool, error) {
 	s := c.runner

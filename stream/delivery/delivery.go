@@ -13,7 +13,7 @@
 //   - What Flush waited for is durable. Without Flush, acknowledgements are durable soon after, or when the last consumer leaves
 //     or Subscriptions is closed; a crash before that leads to another delivery.
 //   - Memory: the numbers of the messages in the window, and about cacheBytes of messages for each subscription. Messages that wait
-//     for a time are parked outside the window (package parking).
+//     for a time are parked outside the window: package parking stores a copy, and recalls it when it is due.
 //
 // # Errors
 //
@@ -61,7 +61,7 @@ type Message struct {
 	Trace      tracing.Context // of the commit that published it; empty unless that was traced
 }
 
-// Tag says how a message was published as an MQTT topic, or that it is a fault. No reply shows it, and no request can set it. It is zero for
+// Tag says how a message was published as an MQTT topic, or that it is an error record. No reply shows it, and no request can set it. It is zero for
 // other messages.
 type Tag struct {
 	MQTT     bool
@@ -81,7 +81,7 @@ type Stream interface {
 	Read(from uint64, visit func(number uint64, messages []Message) bool) error
 	// Changed returns a channel that is closed when there may be more to read than before the call.
 	Changed() <-chan struct{}
-	// Store makes a position and its parked cells durable, and publishes dead messages in the same transaction.
+	// Store makes a position and its parked messages durable, and publishes dead messages in the same transaction.
 	Store(ctx context.Context, c *parking.Commit, dead []Message) error
 }
 
@@ -91,7 +91,7 @@ type Config struct {
 	// StoreInterval is the least time between two stored positions, unless a caller waits for one.
 	StoreInterval time.Duration
 	// Linger keeps a subscription that has read ahead running for so long after its last consumer. The next one then joins it without
-	// a new Start, so this suits only consumers that always bring the same.
+	// a new Start, so this suits only consumers that always pass the same Start.
 	Linger time.Duration
 	// Wanted selects the messages for consumers; the others count as acknowledged. Nil selects all.
 	Wanted func(m *Message) bool

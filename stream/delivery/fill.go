@@ -53,7 +53,7 @@ func (s *runner) fill() (more bool, err error) {
 	return more && len(messages) > 0, nil
 }
 
-// roomCheckInterval is how often a subscription that cannot park finds out whether it can again.
+// roomCheckInterval is how often a subscription whose table of parked messages is full checks it for room.
 const roomCheckInterval = 10 * time.Second
 
 // checkRoom calls Lot.CheckRoom if that is due. The caller holds mu, which it releases while it waits.

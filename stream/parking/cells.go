@@ -70,9 +70,9 @@ func earlier(a, b timer) timer {
 
 type header struct {
 	messages, queues, skipped int64
-	sequence                  uint64      // the last one that was given to a message
+	sequence                  uint64      // the last sequence number that was given to a message
 	first                     timer       // scans begin here, after the tombstones of earlier timers
-	newest                    clock.Stamp // no message has a higher one
+	newest                    clock.Stamp // no parked message has a higher stamp
 }
 
 func (h *header) encode() []byte {
@@ -130,7 +130,7 @@ func queuedCell(key, sequence uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{queuedCells}, key), sequence)
 }
 
-// View is the committed state of a lot and its stream. Like the reads of a table, its own remember their first error.
+// View is the committed state of a lot and its stream. Its read methods record their first error, which err returns.
 type View struct {
 	Table     *state.Table // without changes
 	Truncated clock.Stamp  // the stream has lost the messages with lower stamps

@@ -4,7 +4,7 @@
 // A message is parked while it is not due, while it awaits a retry, and in a key-shared subscription while an earlier message of its key
 // is parked for a retry. When its time comes it is recalled into the window. Its cells stay until it is done.
 //
-// A Lot is a step machine beside a subscription.Machine, without goroutine or clock. Its runner passes new messages through Offer, calls
+// A Lot is a state machine beside a subscription.Machine, without goroutine or clock. Its runner passes new messages through Offer, calls
 // Recall when RecallAt says so, and stores what Prepare returns in one transaction, followed by Committed. A failed commit needs no call.
 //
 // # Guarantees
@@ -91,7 +91,7 @@ func (l *Lot) reset(h header) {
 	l.expired, l.queues = map[subscription.ID]bool{}, map[uint64]recalledQueue{}
 }
 
-// refresh takes in what has happened outside the lot.
+// refresh reads whether the table has room, and empties the lot if a truncation of the stream has removed all its messages.
 func (l *Lot) refresh(v *View) {
 	l.machine.Parks = v.Accepts
 	if l.header.messages > 0 && l.header.newest.Less(v.Truncated) {

@@ -13,8 +13,8 @@ func (l *Lot) RecallAt() (at int64, ok bool) {
 	return l.unread.at, l.unread.at != never && !l.reparking && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
 }
 
-// Recall offers the machine parked messages whose time has come. The machine must have no pending messages to ask for. first reports that
-// more are due and should go before the stream's. Retries do not, because enough of them would keep new messages waiting for ever.
+// Recall offers the machine parked messages whose time has come. Machine.Wanted must list no pending messages. first reports that
+// more are due and should be recalled before the stream is read. It is false after retries, which could otherwise starve new messages.
 func (l *Lot) Recall(nowMs int64) (first bool, err error) {
 	if at, ok := l.RecallAt(); !ok || at > nowMs {
 		return false, nil

@@ -35,7 +35,7 @@ func (c *Claim) Transaction(newTerm func() string) fabric.Transaction {
 	return t
 }
 
-// Claims is the step machine that tracks the claims that one location has in flight. A new term fences all consumers of
+// Claims is the state machine that tracks the claims that one location has in flight. A new term fences all consumers of
 // the previous one, so a redundant claim would cause their messages to be delivered twice. The zero value is ready.
 type Claims struct{ inFlight map[string]*Claim }
 

@@ -5,7 +5,7 @@
 // location the document's home, the only location that may write it. The term fences the previous owner: a Checkpoint is
 // committed only under the current term and at the current home. The next owner continues from the last checkpoint.
 //
-// Scheduler decides when to claim and Claims admits one claim at a time. Both are step machines without goroutines, clock or disk, which the
+// Scheduler decides when to claim and Claims admits one claim at a time. Both are state machines without goroutines, clock or disk, which the
 // simulator drives. Coordinator is their runner for one fabric, and Set is its view of one subscription.
 //
 // # Guarantees

@@ -22,7 +22,7 @@ func (c *Coordinator) Pull(ctx context.Context, s *Subscription, r stream.PullRe
 	return (&puller{set: c.Set(s), request: r}).run(ctx)
 }
 
-// workerLinger bridges the gap between two pulls of a worker, so that it reads each batch once.
+// workerLinger bridges the gap between two pulls of a function or pipeline (a worker), so that it reads each batch once.
 const workerLinger = 50 * time.Millisecond
 
 // PullAsWorker pulls from a local or global subscription for a function or pipeline. A worker pulls again right after each lease, so it
@@ -47,14 +47,15 @@ func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, stream
 	return cursor.Pull(ctx, c.subscriptions, r, cursor.LoadExisting)
 }
 
-// puller is one pull. It has a consumer in each owned partition, unless the first ones fill it.
+// puller collects the messages for one PullRequest. It joins the partitions that this location owns, with one consumer in each.
 type puller struct {
 	set     *Set
 	request stream.PullRequest
 	worker  bool
 
-	// Each key group reads all messages to find its own. So a pull begins with one group, in turn, and adds others while it has room.
-	turn, breadth int
+	// Each key group reads all messages to find its own. So a pull begins with one group, and adds others while it has room.
+	// firstGroup rotates from pull to pull.
+	firstGroup, groupCount int
 
 	ready     chan struct{} // shared by all consumers
 	consumers []partitionConsumer
@@ -71,7 +72,7 @@ type partitionConsumer struct {
 
 func (p *puller) run(ctx context.Context) (stream.PullResult, error) {
 	p.ready = make(chan struct{}, 1)
-	p.turn, p.breadth = int(p.set.pulls.Add(1)%KeyGroups), 1
+	p.firstGroup, p.groupCount = int(p.set.pulls.Add(1)%KeyGroups), 1
 	out := stream.PullResult{Type: p.set.sub.Spec.Type, Global: true}
 	err := p.collect(ctx)
 	var lease []string
@@ -101,8 +102,8 @@ func (p *puller) collect(ctx context.Context) error {
 			return err
 		}
 		caughtUp, err := p.take()
-		if err == nil && caughtUp && p.breadth < p.set.sub.Count && !p.full() {
-			p.breadth *= 4
+		if err == nil && caughtUp && p.groupCount < p.set.sub.Count && !p.full() {
+			p.groupCount *= 4
 			continue
 		}
 		if err != nil || caughtUp && (len(p.messages) > 0 || waitCtx.Err() != nil) {
@@ -133,7 +134,7 @@ func (p *puller) partitions() []Partition {
 	if p.set.sub.Count != KeyGroups {
 		return all
 	}
-	return slices.Concat(all[p.turn:], all[:p.turn])[:min(p.breadth, len(all))]
+	return slices.Concat(all[p.firstGroup:], all[:p.firstGroup])[:min(p.groupCount, len(all))]
 }
 
 // join adds a consumer to each owned partition in which this pull has none yet, and polls the partitions of other owners.

@@ -26,17 +26,17 @@ type Assignment struct {
 	Fixed   bool                    // no other location claims a partition that has a preferred owner
 }
 
-// Scheduler is the step machine that decides when a location with consumers claims partitions of one subscription. The zero value is ready.
+// Scheduler is the state machine that decides when a location with consumers claims partitions of one subscription. The zero value is ready.
 //
 // Whenever PollDue says so, the runner calls Observe and then Select. It claims what Select returns, and then calls ClaimFinished.
 type Scheduler struct {
 	Watch
 	Assignment *Assignment // nil if every location may own partitions
 
-	lastPoll time.Duration
-	pollOwed bool // the last PollDue returned false, so messages may have arrived unobserved
-	claiming bool // the partitions of the last Select are being claimed
-	askedOwn bool // ClaimAtOnce has returned true
+	lastPoll      time.Duration
+	pollOwed      bool // the last PollDue returned false, so messages may have arrived unobserved
+	claiming      bool // the partitions of the last Select are being claimed
+	claimedAtOnce bool // ClaimAtOnce has returned true
 }
 
 // PollDue reports whether the runner has to poll now, and counts that poll.
@@ -82,10 +82,10 @@ func (m *Scheduler) ClaimFinished() { m.claiming = false }
 // ClaimAtOnce reports whether a consumer claims an unowned partition without waiting for a poll. Only the first consumer does, and only
 // for the partition of its location, so that its first pull returns what was published there.
 func (m *Scheduler) ClaimAtOnce(p Partition, self clock.Origin) bool {
-	if p.Origin != self || m.askedOwn {
+	if p.Origin != self || m.claimedAtOnce {
 		return false
 	}
-	m.askedOwn = true
+	m.claimedAtOnce = true
 	return true
 }
 

@@ -211,7 +211,7 @@ func (s *Subscription) term(v *fabric.View, p Partition) (term string, doc value
 	return strings.Clone(member.Str()), doc, nil
 }
 
-// Status reads what the step machines need to know of a partition.
+// Status reads what Scheduler and Claims need to know of a partition.
 func (s *Subscription) Status(v *fabric.View, p Partition) (Status, error) {
 	home, err := s.Home(p)
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package retained stores the last message of each key of a stream. Retained messages are documents of the collection STREAM-retained, which
-// replicate as other documents do, can be queried and do not expire. The package checks no rights.
+// replicate as other documents do, can be queried and do not expire. The package checks no permissions.
 package retained
 
 import (
@@ -28,7 +28,7 @@ type Message struct {
 	Tag        delivery.Tag
 }
 
-// retains reports whether a collection was made for retained messages. A user's collection of that name has rights of its own.
+// retains reports whether a collection was made for retained messages. A user's collection of that name has permissions of its own.
 func retains(coll *fabric.Collection) bool {
 	return coll != nil && coll.Extra[fabric.RetainsOption] != ""
 }
@@ -167,7 +167,7 @@ func RemoveEarlier(f *fabric.Fabric, streamName, key string) ([]fabric.Write, er
 // pageSize is the number of documents that Page scans.
 const pageSize = 100
 
-// Page returns retained messages whose keys begin with a prefix. next is the after of the following page, and empty after the last.
+// Page returns retained messages whose keys begin with a prefix. The caller passes next as after to get the following page; it is empty at the end.
 func Page(v *fabric.View, streamName, prefix, after string) (out []Message, next string, err error) {
 	name := streamName + stream.RetainedSuffix
 	if coll, _ := v.Collection(name); !retains(coll) {
@@ -210,7 +210,7 @@ func decode(d *fabric.Document) Message {
 	key, _ := doc.Get("key")
 	m := Message{Key: key.Str(), Stamp: d.Stamp}
 	if text, ok := doc.Get(fabric.RetainedCopy); ok {
-		data, _ := base64.StdEncoding.DecodeString(text.Str()) // anything else is no copy
+		data, _ := base64.StdEncoding.DecodeString(text.Str()) // DecodeCopy rejects malformed data
 		if whole, err := delivery.DecodeCopy(data); err == nil && len(whole.Payload) > 0 {
 			if m.Payload, m.JSON, m.Tag = whole.Payload, whole.JSON, whole.Tag; whole.Properties != nil {
 				m.Properties, _ = value.Parse(whole.Properties, value.DefaultLimits)
@@ -220,7 +220,7 @@ func decode(d *fabric.Document) Message {
 	}
 	m.Properties, _ = doc.Get("properties")
 	if text, ok := doc.Get("tag"); ok {
-		tag, _ := base64.StdEncoding.DecodeString(text.Str()) // anything else is no tag
+		tag, _ := base64.StdEncoding.DecodeString(text.Str()) // malformed data gives the zero tag
 		m.Tag = delivery.TagAt(string(tag), 0)
 	}
 	if payload, ok := doc.Get("payload"); ok {

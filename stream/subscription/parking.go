@@ -5,7 +5,7 @@ import "time"
 // FirstRecalled is the lowest ID.Number of a message that has returned from parking. No batch has such a number.
 const FirstRecalled = 1 << 63
 
-// Recalled reports whether a message has returned from parking. Positions do not mention it, because its cells stand for it until it is done.
+// Recalled reports whether a message has returned from parking. Positions do not mention it, because package parking keeps it stored until it is done.
 func (a ID) Recalled() bool { return a.Number >= FirstRecalled }
 
 // Parking says whether a message leaves the window, and where it then waits.

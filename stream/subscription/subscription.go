@@ -1,12 +1,13 @@
 // Package subscription decides which consumer of a stream receives which message, and tracks which messages are done.
 //
-// A Machine is a local subscription, or one partition of a global one. It is a step machine without goroutine, clock or disk. Its runner
+// A Machine is a local subscription, or one partition of a global one. It is a state machine without goroutine, clock or disk. Its runner
 //
 //   - feeds it messages in the order of the stream: Wanted says which, Offer takes them;
 //   - tells it of consumers, of acknowledgements and of the time: Join, Allow, Leave, Done, Fail, Tick;
 //   - sends what Next returns, and stores what Position returns, followed by Stored.
 //
-// Package parking stands between the runner and the machine, and takes waiting messages out of the window: Park.
+// The window is the limited set of messages in memory. Package parking moves delayed and failed messages (see Park) from the window
+// into key-value records, called cells, and recalls them into the window when they are due.
 //
 // # Guarantees
 //

@@ -1,8 +1,8 @@
-// Package keyfilter answers lookups of absent keys from memory. Every insert with a given key makes such a lookup, which would
+// Package keyfilter answers lookups of absent keys from memory. Every insert with a caller-chosen key makes such a lookup, which would
 // otherwise search all memtables and levels of the store.
 //
 // A key space gets a Bloom filter once its failed lookups have cost more than a scan of it. Writes add their keys before they become
-// visible, and the scan adds the older keys, so the filter never denies a key that the store has. It says nothing about snapshots,
+// visible, and the scan adds the older keys, so the filter has no false negatives. It says nothing about snapshots,
 // which may have keys that were deleted before the scan.
 //
 // Keys are never removed. When the filters outgrow their budget, all are dropped, and the spaces that still need one get a new one.
@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// minMisses is the number of failed lookups in a space after which a filter is considered, and considered again.
+	// minMisses is the number of failed lookups in a space between two decisions on whether to build its filter.
 	minMisses = 1024
 	// bytesPerMiss is how many stored bytes a scan may read for each failed lookup.
 	bytesPerMiss = 256
@@ -111,7 +111,7 @@ func (s *Set) add(g *generation, f *filter, key []byte) bool {
 	return added
 }
 
-// Missed records that the store was searched for a key in vain. It may start to build a filter in the background.
+// Missed records that a lookup in the store did not find a key. It may start to build a filter in the background.
 func (s *Set) Missed(key []byte) {
 	if len(key) < SpaceBytes || s.current.Load().of(key) != nil {
 		return
@@ -130,7 +130,7 @@ func (s *Set) Missed(key []byte) {
 		used := s.current.Load().bytes
 		before := used.Load()
 		s.build(space)
-		// Another attempt would only drop the other filters again. Keys in memtables have no size yet, which could never shrink.
+		// Another attempt would only drop the other filters again. A size of 0 (all keys in memtables) is not recorded, because it could never halve.
 		if size > 0 && used.Load()-before > s.budget*3/4 && used.Load() > s.budget {
 			s.tooLarge[space] = size
 		}

@@ -8,7 +8,7 @@
 //   - A reader may add a value only if no later write has touched the key. So the cache never holds a replaced value.
 //   - A reader may use a value only if its version includes the write of that value. So a snapshot never sees a later one.
 //
-// The absence of a key is cached from its second lookup, so that the check of an insert adds nothing.
+// The absence of a key is cached from its second lookup, so that the existence check before an insert adds nothing.
 // A write adds only small inserted records, while there is room. The bytes of a deleted or replaced value are overwritten at once.
 //
 // # Memory
@@ -113,7 +113,7 @@ type Store struct {
 	id    uint64
 }
 
-// NewStore returns an empty part of the cache, which may be nil.
+// NewStore returns an empty part of the cache. For a nil Cache it returns the zero Store.
 func (c *Cache) NewStore() Store {
 	if c == nil {
 		return Store{}
@@ -124,7 +124,7 @@ func (c *Cache) NewStore() Store {
 // Enabled reports whether the store has a cache.
 func (s Store) Enabled() bool { return s.cache != nil }
 
-// Version returns the version of a reader that fixes its state of the store after this call.
+// Version returns the version to pass to Get. A reader calls it before it reads the store or opens a snapshot.
 func (s Store) Version() Version {
 	if s.cache == nil {
 		return 0

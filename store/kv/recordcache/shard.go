@@ -10,7 +10,7 @@ import (
 const (
 	// indexEntryBytes is what an entry takes in a map that has just grown.
 	indexEntryBytes = 40
-	// admitEvery is the number of misses of which a full shard adds one. Keys that are read often soon get in, and the others cost little.
+	// admitEvery makes a full shard cache only one in this many misses. Keys that are read often soon get in, and the others cost little.
 	admitEvery = 8
 	// minSegmentRecords limits the size of a record. For a large one, the copy costs more than the search in the store.
 	minSegmentRecords = 4
@@ -111,7 +111,7 @@ func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
 }
 
 // admitsInsert reports whether an operation sets a small record that was just found absent, and there is room without an eviction.
-// Such records are mostly key-values, and the next set of one has to read it.
+// Such records are mostly entries of key-value collections, whose next write has to read them.
 func (s *shard) admitsInsert(k hashedKey, op kv.Operation) bool {
 	if op.Kind != kv.OpSet || recordSize(k.key, op.Value) > maxInsertedBytes || s.full() || s.absent[k.hash%absentSlots] != uint16(k.hash>>16) {
 		return false
