@@ -101,7 +101,7 @@ func (l *savedLog) save(core *fabric.Core, after clock.Time) (err error) {
 	}
 }
 
-// apply starts the second location again, and returns the processor seconds that it takes for the log.
+// apply starts the second location again, and returns the processor seconds that it takes to apply the saved log.
 func (l *savedLog) apply(o Options) (seconds float64, err error) {
 	n, err := startMember(o, o.Dir, 1)
 	if err != nil {

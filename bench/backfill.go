@@ -57,7 +57,7 @@ func backfill(s *api.Service, name, program string, events int) (seconds float64
 	return cpu() - before, info, err
 }
 
-// awaitEvents waits until a pipeline has committed a number of events. Faults and late events are errors, since they cost less than the job.
+// awaitEvents waits until a pipeline has committed a number of events. Failed and late events are errors, since they would lower the measured cost.
 func awaitEvents(s *api.Service, name string, events int, poll time.Duration) (info pipelines.Info, err error) {
 	for progressed := time.Now(); ; time.Sleep(poll) {
 		c, err := begin(s)

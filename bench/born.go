@@ -16,7 +16,7 @@ const (
 	copyPollInterval  = 20 * time.Millisecond
 )
 
-// born, the workload of a newly started location, measures how soon a new location is usable. It fills a fabric at one
+// born measures how soon a new location is usable. It fills a fabric at one
 // location, starts a second one, adds that to the fabric, and uses it over HTTP
 // from the first moment.
 func born(o Options) (r Result, err error) {
@@ -52,7 +52,7 @@ func born(o Options) (r Result, err error) {
 	if err := first.SetFabricLocations(ctx, newLocationFabric, p.names); err != nil {
 		return r, err
 	}
-	return r, useNewcomer(ctx, second, began, &r)
+	return r, probeNewLocation(ctx, second, began, &r)
 }
 
 // startNextMember starts the next location, and returns a client for it that neither
@@ -80,8 +80,8 @@ func createNewLocationFabric(c *client.Client) error {
 	return err
 }
 
-// useNewcomer waits for the first read, and then writes documents and reads each back until the location serves from its own copy.
-func useNewcomer(ctx context.Context, c *client.Client, began time.Time, r *Result) error {
+// probeNewLocation waits for the first read, and then writes documents and reads each back until the location serves from its own copy.
+func probeNewLocation(ctx context.Context, c *client.Client, began time.Time, r *Result) error {
 	for {
 		_, err := c.Get(ctx, benchDocuments, "k0", nil)
 		if err == nil {

@@ -20,7 +20,7 @@ func orderText(i, total int) []byte {
 
 // liveGrouped measures a write that changes one group of a live query over all documents.
 func liveGrouped(l *location, o Options) (Result, error) {
-	return measureUpkeep(l, o, "live-grouped", func(ctx context.Context, s *api.Service, c *api.Call) (func() error, error) {
+	return measureViewMaintenance(l, o, "live-grouped", func(ctx context.Context, s *api.Service, c *api.Call) (func() error, error) {
 		q, err := api.Live(ctx, s, c, &api.QueryRequest{Text: "FOR o IN " + benchDocuments +
 			" COLLECT customer = o.customer AGGREGATE orders = COUNT(), total = SUM(o.total) RETURN {customer, orders, total}"}, 0)
 		if err != nil {
@@ -36,7 +36,7 @@ func liveGrouped(l *location, o Options) (Result, error) {
 
 // materializedJoin measures a write that changes one row of a materialized join of all documents.
 func materializedJoin(l *location, o Options) (Result, error) {
-	return measureUpkeep(l, o, "materialized-join", func(ctx context.Context, s *api.Service, c *api.Call) (func() error, error) {
+	return measureViewMaintenance(l, o, "materialized-join", func(ctx context.Context, s *api.Service, c *api.Call) (func() error, error) {
 		err := load(s, "customers", 0, benchCustomers, func(i int) (value.Value, error) {
 			return value.Parse(fmt.Appendf(nil, `{"_key":"c%d","name":"Customer %d"}`, i, i), value.DefaultLimits)
 		})
@@ -66,9 +66,10 @@ func materializedJoin(l *location, o Options) (Result, error) {
 	})
 }
 
-// measureUpkeep loads orders, starts a query over them, and measures the processor time of single durable writes. Each waits
-// until the result has changed, so no two share their upkeep.
-func measureUpkeep(l *location, o Options, name string, start func(context.Context, *api.Service, *api.Call) (awaitChange func() error, err error)) (r Result, err error) {
+// measureViewMaintenance loads orders, starts a query over them, and measures the processor time of single durable writes. Each write waits
+// until the query's result has changed, so no two writes are batched into one update.
+func measureViewMaintenance(l *location, o Options, name string,
+	start func(context.Context, *api.Service, *api.Call) (awaitChange func() error, err error)) (r Result, err error) {
 	r.Name = fmt.Sprint(name, "-", o.Documents)
 	documents := max(o.Documents, 1)
 	err = load(l.service, benchDocuments, 0, documents, func(i int) (value.Value, error) { return value.Parse(orderText(i, 0), value.DefaultLimits) })

@@ -36,7 +36,7 @@ func readings(events, keys int) iter.Seq[api.StreamMessage] {
 	}
 }
 
-// keyedState measures a pipeline that counts and sums by key: over a backlog, and then for single events beside its state.
+// keyedState measures a pipeline that counts and sums by key: over a backlog, and then for single events once its state is built.
 func keyedState(l *location, o Options) (r Result, err error) {
 	if o.Keys < 1 {
 		return r, errors.New("--keys must be at least 1")
@@ -46,7 +46,7 @@ func keyedState(l *location, o Options) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	time.Sleep(o.Warmup) // the compaction of the messages is no work of the pipeline
+	time.Sleep(o.Warmup) // so that the compaction of the messages is not measured
 	seconds, _, err := backfill(l.service, "keyed", fmt.Sprintf(keyedJob, o.Placement), events)
 	if err != nil {
 		return r, err
@@ -65,7 +65,7 @@ func keyedState(l *location, o Options) (r Result, err error) {
 		took.add(time.Since(began))
 	}
 	r.set("single_p50_ms", took.at(0.5))
-	if _, peak, err := memory(os.Getpid()); err == nil { // only Linux tells it
+	if _, peak, err := memory(os.Getpid()); err == nil { // available only on Linux
 		r.set("peak_mib", peak)
 	}
 	return r, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// idleAfter is how long a planet is left alone before it counts as idle:
+// idleAfter is how long a planet (a cluster of locations) is left alone before it counts as idle:
 // fabrics go idle 10 s after their last commit.
 const idleAfter = 20 * time.Second
 

@@ -12,7 +12,7 @@ import (
 const (
 	nexmarkRate   = 1000 // events per second of event time
 	nexmarkEvents = 100_000
-	nexmarkStep   = 5000 // events per step, as at a real location
+	nexmarkStep   = 5000 // events per transaction, as at a real location
 )
 
 // nexmarkQueries measures how many events each Nexmark query processes per
@@ -44,8 +44,7 @@ func nexmarkQueries(o Options) (r Result, err error) {
 	return r, nil
 }
 
-// nexmarkPass runs all events through a pipeline, and commits its cells to memory after
-// each step.
+// nexmarkPass runs all events through a pipeline, and commits its state to memory after each batch.
 func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
 	var cells state.Memory
 	table := state.NewTable(state.NewCache(state.DefaultCacheBytes), 0)

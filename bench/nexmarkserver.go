@@ -21,7 +21,7 @@ const (
 
 var auctionStreams = []nexmark.Stream{nexmark.Persons, nexmark.Auctions, nexmark.Bids}
 
-// auctionEvents yields those of a number of Nexmark events that belong to one stream.
+// auctionEvents generates Nexmark events, and yields those that belong to the named stream.
 func auctionEvents(name nexmark.Stream, events int) iter.Seq[api.StreamMessage] {
 	return func(yield func(api.StreamMessage) bool) {
 		g := nexmark.New(1, eventsBegin, auctionRate)
@@ -55,7 +55,7 @@ func nexmarkThroughServer(l *location, o Options) (r Result, err error) {
 		for _, input := range plan.Inputs {
 			events += counts[input.Name]
 		}
-		time.Sleep(o.Warmup) // the compaction of earlier work is no work of this query
+		time.Sleep(o.Warmup) // so that the compaction of earlier writes is not measured
 		seconds, info, err := backfill(l.service, q.Name, q.Text, events)
 		if err != nil {
 			return r, err
@@ -67,7 +67,7 @@ func nexmarkThroughServer(l *location, o Options) (r Result, err error) {
 	return r, nil
 }
 
-// eventFiles writes the events of the keyed job, and a third as many of Nexmark, for other systems, a file of JSON lines for each stream.
+// eventFiles writes the input for other systems, one JSON Lines file per stream: the events of keyedJob, and a third as many Nexmark events.
 func eventFiles(o Options) (r Result, err error) {
 	r.Name = "event-files"
 	if o.Dir == "" || o.Keys < 1 {

@@ -12,15 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// passing is a pass-through pipeline that outputs one row per event, with the microsecond at
+// passThrough is a pipeline that outputs one row per event, with the microsecond at
 // which the event was scheduled.
 const (
 	passThrough        = `CREATE STREAM events (at LONG, v DOUBLE); INSERT INTO results SELECT at, v * 2 AS v FROM events[v > 10];`
 	passThroughResults = "results"
-	idleRate           = 20 // events a second, few enough for each to be a step of its own
+	idleRate           = 20 // events a second, few enough for each to get its own transaction
 )
 
-// pipelineFixture is a location with this pipeline, and a reader of its results.
+// pipelineFixture is a location with the passThrough pipeline, and a reader of its results.
 type pipelineFixture struct {
 	*location
 	began  time.Time

@@ -19,7 +19,7 @@ import (
 
 const outsiderRequests = 21 // of each kind; the median counts
 
-// outsider is a location outside the region. Its requests do not use package client, which would send them to a member.
+// outsider is a location outside the region. Its requests do not use package client, which would send them straight to a location of the region.
 type outsider struct {
 	url string
 	pid int // if it has its own process
@@ -91,7 +91,7 @@ func (o outsider) usage() (bytes, cpuMs float64, err error) {
 	return read + written, cpuMs, err
 }
 
-// sample adds the process's usage during some work.
+// sample runs work, and records in all what the process used meanwhile.
 func (o outsider) sample(all samples, name string, work func() error) error {
 	bytesBefore, cpuBefore, err := o.usage()
 	if err = errors.Join(err, work()); err != nil {

@@ -23,7 +23,7 @@ const (
 	regionsTimeout = 30 * time.Minute // for a whole workload
 )
 
-// regionRun is a planet for one workload with regions, and its figures.
+// regionRun is the cluster and the result of one workload with regions. A region is a child fabric that only some locations store.
 type regionRun struct {
 	*planet
 	Options
@@ -32,7 +32,7 @@ type regionRun struct {
 
 type regionMeasurement func(context.Context, *regionRun) error
 
-// withRegions returns a workload on a planet of at least so many locations.
+// withRegions returns a workload that runs measure on a new cluster. locations is the minimum size of that cluster.
 func withRegions(name string, locations int, measure regionMeasurement) func(Options) (Result, error) {
 	return func(o Options) (Result, error) {
 		if o.Locations < locations || o.Writers < 1 || o.Documents < 1 {
@@ -128,7 +128,7 @@ func (p replica) insert(ctx context.Context, i int64) error {
 // subjectOrders is how many documents fill gives each customer.
 const subjectOrders = 100
 
-// fill inserts the orders from one number up to another.
+// fill inserts the orders with the numbers in [from, to).
 func (p replica) fill(ctx context.Context, from, to int64) error {
 	const batch = 1000
 	for ; from < to; from += batch {
@@ -166,7 +166,7 @@ func (p replica) checkCount(ctx context.Context, want int64) error {
 	return err
 }
 
-// awaitCount waits until each replica has exactly so many documents.
+// awaitCount waits until each replica has exactly want documents.
 func awaitCount(ctx context.Context, replicas []replica, want int64) error {
 	for _, p := range replicas {
 		if err := awaitSuccess(func() error { return p.checkCount(ctx, want) }); err != nil {
@@ -204,7 +204,7 @@ func regionWrites(ctx context.Context, r *regionRun) error {
 	const plainFabric, erased = "plain", 100
 	home := client.Region{Name: homeRegion, Locations: r.names}
 	c, err := r.createRegions(ctx, home)
-	for i := 0; err == nil && i < erased; i++ { // so that each write has to look for its subject's record
+	for i := 0; err == nil && i < erased; i++ { // so that each write has to check whether its customer was erased
 		_, err = client.Subjects{Client: c}.Erase(ctx, fmt.Sprint(homeRegion, ":erased", i), false)
 	}
 	if err == nil {

@@ -56,7 +56,7 @@ func regionScale(ctx context.Context, r *regionRun) error {
 	return err
 }
 
-// replicatedScope counts the writes that all replicas of a scope have applied.
+// replicatedScope counts the writes that all replicas of a fabric or region have applied.
 type replicatedScope struct {
 	replicas []replica
 	fabrics  []*fabric.Fabric
@@ -78,7 +78,7 @@ func (s *replicatedScope) write(ctx context.Context, member int, i int64) error 
 	return nil
 }
 
-// writeToScopes measures the planet at rest, and then under writers that wait for all members. The time includes the last of those waits.
+// writeToScopes measures the idle cluster, and then writers that wait for all replicas. The time includes the last of those waits.
 func (r *regionRun) writeToScopes(ctx context.Context, name string, replicas [][]replica) error {
 	scopes := make([]replicatedScope, len(replicas))
 	for i, list := range replicas {

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// regionMove moves subjects from one half of the locations to the other.
+// regionMove moves data subjects (customers with their orders) from one half of the locations to the other.
 func regionMove(ctx context.Context, r *regionRun) error {
 	half := len(r.names) / 2
 	source, target := client.Region{Name: homeRegion, Locations: r.names[:half]}, client.Region{Name: "us", Locations: r.names[half:]}
@@ -37,7 +37,7 @@ func regionMove(ctx context.Context, r *regionRun) error {
 	return errors.Join(awaitCount(ctx, r.members(source), 0), awaitCount(ctx, r.members(target), documents))
 }
 
-// regionReceipt erases one subject in the middle of a filled region, without waiting for the end of the history.
+// regionReceipt erases one customer of a filled region at once, without waiting for the history to expire, and times the confirmations.
 func regionReceipt(ctx context.Context, r *regionRun) error {
 	home := client.Region{Name: homeRegion, Locations: r.names}
 	c, err := r.createRegions(ctx, home)

@@ -21,7 +21,7 @@ const sinkBatch = 1000
 // allowLoopback lets sinks reach the server of the workload.
 func allowLoopback(cfg *node.Config) { cfg.Functions.Networks = []string{"127.0.0.1/32"} }
 
-// sinks measures the processor time of a row for a saved query and for an HTTP server, in a backlog and in a tenth of it.
+// sinks measures the processor time per row that a pipeline sends to a saved query or an HTTP server, for o.Documents rows and a tenth as many.
 // The server runs in this process, so its time counts too.
 func sinks(l *location, o Options) (r Result, err error) {
 	r.Name = "sinks"

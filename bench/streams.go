@@ -107,7 +107,7 @@ func publishBatches(o Options) (r Result, err error) {
 	return r, l.finishStream(&r, done*batchSize)
 }
 
-// finishStream counts the messages of the stream.
+// finishStream checks that the stream has at least as many messages as were acknowledged.
 func (l *location) finishStream(r *Result, done int64) error {
 	r.note("durability", "each acknowledged message is in a log that was fsynced before; group commit")
 	r.note("file_system", fileSystem(l.dir))
@@ -349,7 +349,7 @@ func subscribe(o Options) (r Result, err error) {
 	return r, nil
 }
 
-// reader reads the stream at a location, once it is there.
+// reader opens the stream at location i, and retries until the stream has replicated there.
 func (p *planet) reader(ctx context.Context, i int) (*api.StreamReader, error) {
 	for tries := 0; ; tries++ {
 		c, err := begin(p.services[i])

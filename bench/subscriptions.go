@@ -35,7 +35,7 @@ func (w subscriptionWorkload) run(l *location, o Options) (r Result, err error) 
 			return r, err
 		}
 	}
-	if _, peak, err := memory(os.Getpid()); err == nil { // only Linux tells it
+	if _, peak, err := memory(os.Getpid()); err == nil { // available only on Linux
 		r.set("peak_mib", peak)
 	}
 	return r, nil
@@ -110,7 +110,7 @@ func (q *workQueue) deliver(published, consumed int) (float64, error) {
 	return (cpu() - before) * 1e6 / float64(consumed), nil
 }
 
-// readBacklog checks the backlog figure several times, and returns the processor microseconds for each.
+// readBacklog checks the reported backlog size several times, and returns the processor microseconds for each.
 func (q *workQueue) readBacklog(times int) (float64, error) {
 	before := cpu()
 	for range times {
@@ -126,7 +126,7 @@ func (q *workQueue) readBacklog(times int) (float64, error) {
 	return (cpu() - before) * 1e6 / float64(times), nil
 }
 
-// behindParked compares the rate of deliveries behind parked messages with that behind none.
+// behindParked compares the delivery rate with and without parked messages: delayed ones, which the subscription stores aside until they are due.
 func behindParked(q *workQueue, parked int, r *Result) error {
 	plain, err := q.deliver(parked/5, parked/5)
 	if err == nil {
@@ -151,7 +151,7 @@ func behindParked(q *workQueue, parked int, r *Result) error {
 	return err
 }
 
-// withBacklogs measures a delivery and a read of the backlog figure, with a short backlog and with a long one.
+// withBacklogs measures a delivery and a read of the backlog size, with a short backlog and with a long one.
 func withBacklogs(q *workQueue, long int, r *Result) error {
 	for _, backlog := range []int{shortBacklog, long} {
 		message, err := q.deliver(backlog+shortBacklog-q.backlog, shortBacklog)

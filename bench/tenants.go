@@ -42,7 +42,7 @@ func newTenantClient(l *location, name string, documents int) (*tenantClient, er
 	return g, err
 }
 
-// call does what a gateway does around a verb.
+// call runs verb through the request path of the gateways, which authenticates and meters it.
 func (g *tenantClient) call(class operation.Class, verb func(context.Context, *api.Call) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

@@ -37,9 +37,9 @@ type Event struct {
 
 // Proportions of the streams, and ids of the first of each kind.
 const (
-	round       = 50 // events
-	newPersons  = 1  // of a round, which come first
-	newAuctions = 3  // which follow them; the rest are bids
+	round       = 50 // events after which the mix repeats
+	newPersons  = 1  // per round; they come first
+	newAuctions = 3  // per round, after the persons; the rest are bids
 	firstID     = 1000
 	categories  = 5
 )

@@ -23,9 +23,9 @@ const (
 )
 
 const (
-	payloadBytes = 128
-	numberDigits = 20          // a payload begins with the number of its message
-	patience     = time.Minute // for setting up a client, and for the last deliveries
+	payloadBytes  = 128
+	numberDigits  = 20          // a payload begins with the number of its message
+	brokerTimeout = time.Minute // for setting up a client, and for the last deliveries
 )
 
 // connection is a client of MQTT 3.1.1. It collects what it sends until it has to wait for the broker, as event loops do.
@@ -54,7 +54,7 @@ func (l *load) connect(id string, persistent bool, filter string) (*connection, 
 	}
 	hello := append(appendString(nil, "MQTT"), 4, flags, 0, 0)
 	c.send(connectHeader, appendString(appendString(appendString(hello, id), "apikey"), l.password))
-	err = errors.Join(conn.SetDeadline(time.Now().Add(patience)), c.expect(connackHeader, 0, 0))
+	err = errors.Join(conn.SetDeadline(time.Now().Add(brokerTimeout)), c.expect(connackHeader, 0, 0))
 	if err == nil && filter != "" {
 		c.send(subscribeHeader, append(appendString([]byte{0, 1}, filter), 1))
 		err = c.expect(subackHeader, 0, 1, 1)
@@ -151,7 +151,7 @@ func (c *connection) receive(number int64) error {
 // disconnect ends the connection, and waits until the broker has closed it.
 func (c *connection) disconnect() error {
 	c.send(disconnectHeader, nil)
-	err := errors.Join(c.conn.SetDeadline(time.Now().Add(patience)), c.flush())
+	err := errors.Join(c.conn.SetDeadline(time.Now().Add(brokerTimeout)), c.flush())
 	if err == nil {
 		_, err = io.Copy(io.Discard, c.in)
 	}

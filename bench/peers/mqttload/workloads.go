@@ -149,7 +149,7 @@ func (l *load) await(drained <-chan struct{}) error {
 		return nil
 	case <-l.ctx.Done():
 		return context.Cause(l.ctx)
-	case <-time.After(patience):
+	case <-time.After(brokerTimeout):
 		return errors.New("a subscriber did not get all messages")
 	}
 }
