@@ -39,7 +39,7 @@ func projectFolder(args []string) string {
 	return dir
 }
 
-// runInFolder adapts a command that takes a folder and needs a location with applications.
+// runInFolder adapts a command that takes a folder and needs a server version that supports applications.
 func runInFolder(run func(ctx context.Context, dir string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		err := run(cmd.Context(), projectFolder(args))

@@ -112,7 +112,7 @@ func declarationsOf(d *client.Definition) map[string]string {
 			all["crdt("+path+")"] = canonicalJSON(v)
 		}
 	}
-	invariants, _ := invariantsOf(d) // they come from a location or have passed check
+	invariants, _ := invariantsOf(d) // d comes from a server, or definitionFile.check has validated it
 	for _, fields := range invariants.Unique {
 		all["unique("+strings.Join(fields, ",")+")"] = ""
 	}
@@ -149,7 +149,7 @@ func indexLabel(x client.Index) string {
 	return label
 }
 
-// canonicalJSON has sorted members and no white space. Its argument is valid JSON or a struct that always marshals.
+// canonicalJSON encodes v with sorted members and no white space. Its argument is valid JSON or a struct that always marshals.
 func canonicalJSON(v any) string {
 	text, _ := json.Marshal(v)
 	decoder := json.NewDecoder(bytes.NewReader(text))

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// readyLine tells scripts that a dev planet serves, with its application if it has one.
+// readyLine tells scripts that the local cluster of `selvedge dev` (a dev planet) is serving, with its application if it has one.
 const readyLine = "ready\n"
 
 // devApplication is the project that a dev planet runs.

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// endUserCommand is a command about token issuers or revocations while it runs.
+// endUserCommand holds the state of a running issuer or revoke command. End users sign in with tokens; a token's subject is its user's name.
 type endUserCommand struct {
 	app   *app
 	cmd   *cobra.Command

@@ -14,11 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// evictionCommands are location evict and location replace, with their flags.
+// evictionCommands are `location evict` and `location replace`, with their flags.
 type evictionCommands struct {
-	app    *app
-	dryRun bool
-	sure   confirmation
+	app     *app
+	dryRun  bool
+	confirm confirmation
 }
 
 func (e *evictionCommands) withFlags(c *cobra.Command) *cobra.Command {
@@ -62,7 +62,7 @@ func (e *evictionCommands) evictCommand() *cobra.Command {
 	})
 }
 
-// evict returns no fabrics for an eviction from one fabric, and for a server that cannot list them.
+// evict evicts a location and returns the affected fabrics. The list is nil for an eviction from one fabric, or if the server cannot list them.
 func (e *evictionCommands) evict(ctx context.Context, c *client.Client, location string) ([]client.EvictedFabric, error) {
 	if c.FabricName() == client.SystemFabric {
 		fabrics, err := c.EvictFromPlanet(ctx, client.Eviction{Locations: []string{location}, DryRun: e.dryRun})
@@ -76,7 +76,7 @@ func (e *evictionCommands) evict(ctx context.Context, c *client.Client, location
 }
 
 func (e *evictionCommands) replaceCommand() *cobra.Command {
-	return e.sure.flag(e.withFlags(&cobra.Command{
+	return e.confirm.flag(e.withFlags(&cobra.Command{
 		Use:   "replace LOCATION...",
 		Short: "Evict a lost location, and keep its fabrics for a new one of the same name",
 		Long: "Evict a lost location from all fabrics of the planet. Other members take over where it was the anchor, and it stays on\n" +
@@ -112,7 +112,7 @@ func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locati
 		return e.printDryRun(fabrics)
 	}
 	writeLosses(a.err, fabrics)
-	if err := e.sure.ask(ctx, a, "A location that is only cut off must not be replaced. Replace "+names+"?"); err != nil {
+	if err := e.confirm.ask(ctx, a, "A location that is only cut off must not be replaced. Replace "+names+"?"); err != nil {
 		return err
 	}
 	fmt.Fprintf(a.err, "evicting %s; fabrics: %d\n", names, len(fabrics))

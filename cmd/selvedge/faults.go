@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// faultCommands builds the command faults of functions or of pipelines.
+// faultCommands builds `fn faults` or `pipeline faults`. A fault is the dead-letter record of a message or row that could not be handled.
 type faultCommands struct {
 	app      *app
 	pipeline bool

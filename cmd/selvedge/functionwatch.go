@@ -14,22 +14,22 @@ import (
 
 // functionWatch bundles a function again when one of its files may have changed.
 type functionWatch struct {
-	flags   *functionFlags
-	file    string
-	inputs  []string
-	stamps  string // of the inputs, from before the last successful read
-	failure string // the error that was reported last
+	flags       *functionFlags
+	file        string
+	inputs      []string
+	fingerprint string // of the inputs, from before the last successful read
+	failure     string // the error that was reported last
 }
 
-// poll returns the function if it has read it again. It reports each new error once, and reads at every poll until that is
+// poll rebuilds the function if its files may have changed. It reports each new error once, and rebuilds at every poll until the error is
 // gone, because the remedy may be a file that does not exist yet.
 func (w *functionWatch) poll(report io.Writer) (client.Deployment, bool) {
-	stamps := fileStamps(w.inputs)
-	if stamps != "" && stamps == w.stamps {
+	fingerprint := fingerprintFiles(w.inputs)
+	if fingerprint != "" && fingerprint == w.fingerprint {
 		return client.Deployment{}, false
 	}
 	f, inputs, err := w.flags.read(w.file)
-	w.inputs, w.stamps = inputs, stamps
+	w.inputs, w.fingerprint = inputs, fingerprint
 	switch {
 	case err == nil:
 		w.failure = ""
@@ -43,8 +43,8 @@ func (w *functionWatch) poll(report io.Writer) (client.Deployment, bool) {
 // coarsestFileTime is the resolution of modification times on FAT. A younger file can change again without getting a new time.
 const coarsestFileTime = 2 * time.Second
 
-// fileStamps returns the sizes and times of files, or nothing if they cannot prove that the files stay unchanged.
-func fileStamps(files []string) string {
+// fingerprintFiles returns the sizes and times of files, or nothing if they cannot prove that the files stay unchanged.
+func fingerprintFiles(files []string) string {
 	var b strings.Builder
 	for _, file := range files {
 		info, err := os.Stat(file)

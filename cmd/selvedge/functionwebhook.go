@@ -115,7 +115,8 @@ func (o *webhookFlags) function(name, address string) (client.Deployment, error)
 	return f, nil
 }
 
-// signedWebhook ends the code of a webhook with a secret. Any error other than the refusal of sign occurs again in the second request.
+// signedWebhook ends the code of a webhook with a secret. The catch is for older versions, which reject the option sign.
+// It hides no other error, because the second request throws that again.
 const signedWebhook = `  headers['Selvedge-Signature'] = secrets.sign(%[1]s, body)
   try {
     db.request(%[2]s, { headers, body, sign: %[1]s })

@@ -87,7 +87,7 @@ func (a *app) importCommand() *cobra.Command {
 	return c
 }
 
-// adviseExpansion names the flag for a limit that the reader knows only as an option.
+// adviseExpansion adds a hint about --max-expanded to the error for an input that decompresses beyond the limit.
 func adviseExpansion(err error) error {
 	var limit *rowfile.ExpansionError
 	if errors.As(err, &limit) {
@@ -187,7 +187,7 @@ type importSummary struct {
 }
 
 func (a *app) importFile(ctx context.Context, file string, o importFlags) error {
-	// The rows of a placed collection go to other locations, which wait for its creation only in a session.
+	// Rows that are stored in regions go to other locations. Only session consistency makes those wait until they have the new collection.
 	placed := o.definition.file != nil && o.definition.file.Collection.Properties["placement"] != nil
 	c, err := a.connect(!placed)
 	if err != nil {

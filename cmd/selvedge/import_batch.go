@@ -45,7 +45,7 @@ type batch struct {
 }
 
 // isBulk reports whether the batch at an index is a large one. If only the Idempotency-Key
-// prevents duplicates, the boundaries stay those of all released versions.
+// prevents duplicates, batches keep the size that earlier releases used, because that key depends on it.
 func (r *importRun) isBulk(first int64) bool {
 	return !r.o.batchGiven && r.makesKeys() && first >= bulkAfter
 }

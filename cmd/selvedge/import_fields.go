@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// fieldNamesTimeout bounds the wait for names, because reads of a strong collection wait for its home.
+// fieldNamesTimeout bounds the wait for names, because a read of a linearizable (strong) collection waits for the owning location.
 const fieldNamesTimeout = 3 * time.Second
 
 // fieldNames gives the top-level names in a collection's schema, its indexes and its first documents. They only serve warnings, so

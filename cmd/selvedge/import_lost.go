@@ -15,7 +15,7 @@ import (
 // maxWitnesses is how many requests may be in flight, and so may have been committed last.
 const maxWitnesses = 2
 
-// witness is the last document that a request wrote. A restore from a backup loses the latest rows first, so these show whether any were lost.
+// witness is the last document that a request wrote. A restore from a backup loses the latest rows first, so witnesses show whether any were lost.
 type witness struct {
 	Key  string `json:"key"`
 	Rev  string `json:"rev"`
@@ -35,7 +35,7 @@ func (s *importState) addWitness(rows []indexedRow) {
 // checkImported refuses to resume if the collection has lost rows that the state counts as imported. coll is nil if it is missing.
 func (s *importState) checkImported(ctx context.Context, c *client.Client, coll *client.Collection, o *importFlags, warnings io.Writer) (err error) {
 	if !s.resumed && coll != nil && coll.Timeseries != nil {
-		s.Before, _ = c.Count(ctx, o.to) // without it, a later check only finds less
+		s.Before, _ = c.Count(ctx, o.to) // after an error Before is 0, which only weakens findLoss
 	}
 	if !s.resumed || s.Imported == 0 || coll != nil && coll.Stream { // messages expire, and have no keys
 		return nil
@@ -58,8 +58,8 @@ func (s *importState) checkImported(ctx context.Context, c *client.Client, coll 
 	return nil
 }
 
-// findLoss describes what the collection lacks, and is empty if nothing is missing. Points of a time series have no keys, and states of
-// earlier versions no witnesses, so those are counted.
+// findLoss describes what the collection lacks, and is empty if nothing is missing. Points of a time series have no keys, and state files of
+// earlier versions have no witnesses, so in both cases it compares counts.
 func (s *importState) findLoss(ctx context.Context, c *client.Client, overwrite bool) (string, error) {
 	if len(s.Witnesses) == 0 && !overwrite {
 		count, err := c.Count(ctx, s.Target.Collection)

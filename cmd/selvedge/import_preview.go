@@ -23,7 +23,7 @@ type importPreview struct {
 	Warnings  []string          `json:"warnings,omitempty"`
 }
 
-// previewImport reads the whole input without a location. It fails where the import would fail for the input alone.
+// previewImport reads the whole input without a location. It fails if the input itself would make an import fail.
 func (a *app) previewImport(ctx context.Context, file string, o importFlags) error {
 	in, err := a.openInput(ctx, file)
 	if err != nil {

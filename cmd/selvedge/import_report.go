@@ -85,8 +85,8 @@ func kindOf(err error) string {
 	return kind.Error()
 }
 
-// afterRefusal returns advice for a row with a duplicate _key or unique value, or "".
-func (r *importRun) afterRefusal(row *indexedRow) string {
+// duplicateAdvice returns advice for a row with a duplicate _key or unique value, or "".
+func (r *importRun) duplicateAdvice(row *indexedRow) string {
 	var refusal *client.Error
 	if !errors.As(row.Err, &refusal) || refusal.ErrorNum != client.NumUniqueViolated {
 		return ""

@@ -231,7 +231,7 @@ func (r *collectionRestore) declare(ctx context.Context, d *client.Definition) e
 	return nil
 }
 
-// finishRestore declares the rest after an import that ended with importErr, or warns that the rest is missing.
+// finishRestore adds the deferred declarations (r.late) after a successful import. After a failed one it warns that they are missing.
 func (a *app) finishRestore(ctx context.Context, r *collectionRestore, importErr error) error {
 	if r == nil || r.extend { // nothing was declared or written
 		return importErr

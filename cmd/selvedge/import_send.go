@@ -74,7 +74,7 @@ func (r *importRun) refused(ctx context.Context, rows []indexedRow, items []clie
 	return refused, nil
 }
 
-// isUnreachable reports whether a row was refused only because the location that decides on it did not answer. The row is not bad,
+// isUnreachable reports whether a row was refused only because a location that must approve the write did not answer. The row is not bad,
 // so it is never skipped.
 func isUnreachable(row indexedRow) bool {
 	var refusal *client.Error

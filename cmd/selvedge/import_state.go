@@ -56,7 +56,7 @@ type importState struct {
 	Skipped  int64         `json:"skipped"`
 	Ahead    importedAhead `json:"ahead"`
 	// Sent is the index after the last row sent, while a reply is missing. The rows from Rows
-	// up to Sent may be imported.
+	// up to Sent may or may not have been imported.
 	Sent int64 `json:"sent,omitempty"`
 	// Seen is the hash of the rows before Rows; see extendHash. It is 0 in states of earlier versions.
 	Seen uint64 `json:"seen,omitempty"`

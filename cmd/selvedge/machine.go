@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// machineCommands builds the command machine.
+// machineCommands builds `selvedge machine` and its subcommands.
 type machineCommands struct {
 	app     *app
 	timeout time.Duration
@@ -165,7 +165,7 @@ func machineNames(ctx context.Context, c *client.Client, _ []string) ([]string, 
 	return each(list, func(m client.Machine) string { return m.Name + "\t" + m.State }), err
 }
 
-// machinesDown has a sentence for each machine of the location that is down.
+// machinesDown returns a message for each machine of the location that is down.
 func machinesDown(self *client.Self) (problems []string) {
 	for _, m := range self.Machines {
 		if m.State == client.MachineDown {

@@ -19,7 +19,7 @@ type proposedRegion struct {
 	Add         string   `json:"add,omitempty"`
 }
 
-// proposeRegions gives users who have only coordinates the country of the nearest city.
+// proposeRegions proposes the regions for a plan. Users who have only coordinates get the country of the nearest city.
 func proposeRegions(r placement.Request, plan *placement.Plan, known *cities.Cities) (out []proposedRegion) {
 	countries := map[[2]int]string{} // by tenths of a degree, because each search reads all cities
 	for i, u := range r.Users {

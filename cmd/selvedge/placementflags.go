@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// addPlacementFlags adds the flags that place a new collection or stream. Before the command runs, *placement is set if one was given.
+// addPlacementFlags adds the flags that assign the rows of a new collection or stream to regions. *placement is set only if one of them is given.
 func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	var p client.Placement
 	flags := c.Flags()

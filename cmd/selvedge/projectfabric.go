@@ -11,7 +11,7 @@ import (
 )
 
 // defaultFabric chooses the fabric of a command that runs in dir and was given none; "" is the system fabric. In a project folder
-// the commands for end users take the project's. Those that are older than projects keep their default, and say so.
+// the commands for end users use the project's fabric. Commands that predate projects keep the system fabric, and print a note.
 func defaultFabric(commandPath, dir string, notes io.Writer) string {
 	words := strings.Fields(commandPath)
 	if len(words) < 2 || project.CheckFolder(dir) != nil {

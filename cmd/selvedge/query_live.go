@@ -41,7 +41,7 @@ func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, 
 			b.WriteByte('\n')
 		}
 		if inPlace {
-			if _, err := a.out.Write([]byte("\x1b[H\x1b[J")); err != nil { // home, clear to the end
+			if _, err := a.out.Write([]byte("\x1b[H\x1b[J")); err != nil { // move the cursor to the top left, and clear the screen
 				return err
 			}
 		}

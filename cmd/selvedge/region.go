@@ -17,7 +17,7 @@ type regionCommands struct {
 	app     *app
 	regions client.Regions
 	change  client.RegionChange
-	sure    confirmation
+	confirm confirmation
 }
 
 func (r *regionCommands) command() *cobra.Command {
@@ -36,7 +36,8 @@ func (r *regionCommands) command() *cobra.Command {
 	}
 	update.Flags().BoolVar(&r.change.Force, "force", false, "remove locations that cannot hand over; writes that only they have will be missing")
 	drop.Flags().BoolVar(&r.change.Force, "force", false, "drop it although the placement of a collection names it")
-	return holding("region", "Keep rows of a fabric in some of its locations", createExample+"\n  selvedge region list", list, show, create, update, r.sure.flag(drop))
+	return holding("region", "Keep rows of a fabric in some of its locations", createExample+"\n  selvedge region list",
+		list, show, create, update, r.confirm.flag(drop))
 }
 
 func (r *regionCommands) with(run func(ctx context.Context, name string) error, c *cobra.Command) *cobra.Command {
@@ -103,7 +104,7 @@ func (r *regionCommands) update(ctx context.Context, name string) error {
 }
 
 func (r *regionCommands) drop(ctx context.Context, name string) error {
-	err := r.sure.ask(ctx, r.app, "Drop the region "+name+" with all its rows, at all its locations?")
+	err := r.confirm.ask(ctx, r.app, "Drop the region "+name+" with all its rows, at all its locations?")
 	if err == nil {
 		err = r.regions.Drop(ctx, name, r.change.Force)
 	}

@@ -19,13 +19,13 @@ import (
 )
 
 // recoveryFlags describe the restore of one collection. It is exported from an isolated copy of the backup and imported with the
-// caller's rights, so that the planet checks and replicates it like any other writes.
+// caller's rights, so that the running cluster (the planet) checks and replicates it like any other writes.
 type recoveryFlags struct {
 	name, target, tenant, onError string
 	replace, overwrite, rowsOnly  bool
 	confirmation                  confirmation
 	region                        string
-	leftOut                       int // data subjects of the region
+	omittedSubjects               int // erased or moved persons whose rows are not restored
 }
 
 func (o *recoveryFlags) add(c *cobra.Command) {
@@ -79,7 +79,7 @@ func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error 
 			o.target, planet.FabricName(), tenant))
 	}
 	if err == nil && o.region != "" {
-		err = o.leaveOutClosed(ctx, planet, &r)
+		err = o.addLiveErasures(ctx, planet, &r)
 	}
 	if err != nil {
 		return err
@@ -124,14 +124,14 @@ func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) 
 	return true, err
 }
 
-// placedRestoreError refuses a placed collection without a region, because the backup of one location may have only some of its regions.
+// placedRestoreError is the error for a collection that is stored in regions, if --data-region is missing: one backup may lack some regions.
 func placedRestoreError(name string) error {
 	return advise(fmt.Errorf("the rows of %s are stored in regions", name),
 		"restore each with --data-region, from the backup of one of its members")
 }
 
-// leaveOutClosed adds the names that the running region has closed to the erasures of a restore.
-func (o *recoveryFlags) leaveOutClosed(ctx context.Context, planet *client.Client, r *node.Restorer) error {
+// addLiveErasures makes the restore omit the data subjects that the running region has erased or moved away.
+func (o *recoveryFlags) addLiveErasures(ctx context.Context, planet *client.Client, r *node.Restorer) error {
 	name := node.RegionName{Tenant: o.tenant, Fabric: planet.FabricName(), Region: o.region}
 	if _, listed := r.Erasures[name]; !listed && len(r.Erasures) > 0 {
 		return usagef("--erasures has no list for %s", name)
@@ -143,7 +143,7 @@ func (o *recoveryFlags) leaveOutClosed(ctx context.Context, planet *client.Clien
 	for _, closed := range list.Records {
 		r.Erasures[name] = append(r.Erasures[name], closed.Record)
 	}
-	r.OnRegion = func(g node.RestoredRegion) { o.leftOut = g.Erased }
+	r.OnRegion = func(g node.RestoredRegion) { o.omittedSubjects = g.Erased }
 	return nil
 }
 
@@ -190,7 +190,7 @@ func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fa
 		return usagef("%s is a global collection in the backup: leave --data-region out", o.name)
 	case o.region != "":
 		source = source.InRegion(o.region)
-		fmt.Fprintf(a.err, "erased or moved data subjects that are left out: %d\n", o.leftOut)
+		fmt.Fprintf(a.err, "erased or moved data subjects that are left out: %d\n", o.omittedSubjects)
 	}
 	err = a.export(ctx, source, o.name, &exportFlags{out: file, format: rowfile.JSONL, definition: file + definitionSuffix, temporary: true})
 	if client.NumOf(err) == client.NumCollectionNotFound {

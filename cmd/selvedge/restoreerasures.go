@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// erasureList is what a restore needs of the reply of GET /regions/{region}/erasures.
+// erasureList is what a restore needs of the reply of GET /regions/{region}/erasures. Each record is the hashed name of a
+// data subject: a person whose rows were erased or moved to another region.
 type erasureList struct {
 	Tenant, Fabric, Region string
 	Result                 []struct {

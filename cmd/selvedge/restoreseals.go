@@ -19,6 +19,7 @@ const (
 	sealWorkers = 16
 )
 
+// sealedField is an increase-only field of a document that was sealed: frozen for good, like the highest bid of a closed auction.
 type sealedField struct {
 	Key   string          `json:"_key"`
 	Field string          `json:"field"`
@@ -63,7 +64,7 @@ func (o *recoveryFlags) extractSeals(ctx context.Context, a *app, source *client
 
 var errValueChanged = errors.New("its value is not that of the backup")
 
-// loadSeals seals only the values of the backup, because a seal cannot be taken back.
+// loadSeals seals a field only if it still has the value from the backup, because a seal cannot be taken back.
 func (o *recoveryFlags) loadSeals(ctx context.Context, a *app, planet *client.Client, file string) error {
 	if _, err := os.Stat(file + sealsSuffix); errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -15,13 +15,13 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// subjectCommands are the commands about data subjects, with their flags.
+// subjectCommands are the commands about data subjects, with their flags. A data subject is a person, such as eu:ana, with the rows filed under them.
 type subjectCommands struct {
 	app       *app
 	subjects  client.Subjects
 	to        string
 	now, wait bool
-	sure      confirmation
+	confirm   confirmation
 	reported  string // the last line of progress
 }
 
@@ -40,7 +40,7 @@ func (s *subjectCommands) commands() []*cobra.Command {
 	list := s.with(s.erasures, &cobra.Command{Use: "erasures [REGION...]", Short: "Export the list of erased and moved data subjects", Args: cobra.ArbitraryArgs,
 		Long:    "Print the hashes of the closed names of some or all regions, as one line of JSON for each region. A restore applies this list.",
 		Example: "  selvedge erasures --fabric shop > erasures.jsonl"})
-	return []*cobra.Command{move, s.sure.flag(erase), list}
+	return []*cobra.Command{move, s.confirm.flag(erase), list}
 }
 
 func (s *subjectCommands) with(run func(context.Context, []string) error, c *cobra.Command) *cobra.Command {
@@ -108,7 +108,7 @@ func (s *subjectCommands) erase(ctx context.Context, args []string) error {
 	if err := checkSubjectName(args[0]); err != nil {
 		return err
 	}
-	if err := s.sure.ask(ctx, s.app, "Erase all data of "+args[0]+"? The name can never be used again."); err != nil {
+	if err := s.confirm.ask(ctx, s.app, "Erase all data of "+args[0]+"? The name can never be used again."); err != nil {
 		return err
 	}
 	erase := s.subjects.Erase

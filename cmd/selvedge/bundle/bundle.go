@@ -31,7 +31,7 @@ type Result struct {
 	Inputs    []string // the absolute paths of the files that were read, sorted; also set with an error
 }
 
-// Function returns the code of a function or a migration. file is absolute or relative to root, and positions name files from root.
+// Function returns the code of a function or a migration. file is absolute or relative to root, and the paths in errors and source maps are relative to root.
 // A file that imports nothing at run time is returned as written.
 func Function(root, file string) (Result, error) {
 	b, err := newBuild(root, file)

@@ -13,9 +13,9 @@ import (
 )
 
 // A function that calls its own location has the host in `hosts` and the URL in a secret. An apply through another
-// address changes the former, so it must change the latter too.
+// address changes the host, so it must change the secret too.
 
-// moveTimeout bounds the update of such secrets, which also follows a cancelled apply.
+// moveTimeout bounds the update of such secrets, which also runs after a cancelled apply.
 const moveTimeout = 30 * time.Second
 
 func (t Target) host() string {
@@ -60,8 +60,8 @@ func (d *Deployment) secretChanges() (changes []client.ApplicationChange) {
 	return changes
 }
 
-// moveSecrets resets the stale secrets of the functions that have the new host. It also follows a failed apply,
-// since the next would not see that these functions have moved.
+// moveSecrets resets the stale secrets of the functions that have the new host. It also runs after a failed apply,
+// since the next apply would not see that these functions have moved.
 func (d *Deployment) moveSecrets(ctx context.Context) (done []client.ApplicationChange, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout)
 	defer cancel()

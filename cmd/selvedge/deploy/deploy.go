@@ -1,4 +1,5 @@
 // Package deploy applies a project folder to a fabric through the public API: once, or whenever a file is saved.
+// An "apply" is one run that changes the fabric until it matches the project.
 package deploy
 
 import (
@@ -16,11 +17,11 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
-// patience is how long an apply waits for another, or for a joining location. It outlasts the lease of an apply that was killed.
-const patience = time.Minute
+// applyRetryTimeout is how long an apply waits for another, or for a joining location. It outlasts the lease of an apply that was killed.
+const applyRetryTimeout = time.Minute
 
-// quietTime is how long an apply runs before it reports its progress.
-const quietTime = 2 * time.Second
+// progressDelay is how long an apply runs before it reports its progress.
+const progressDelay = 2 * time.Second
 
 // ErrDestructive refuses an apply that was not allowed to lose anything.
 var ErrDestructive = errors.New("nothing was changed: the destructive changes need --allow-destructive")
@@ -141,7 +142,7 @@ func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, e
 		steps, changes = steps+1, changes+len(step.Changes)
 		if m := step.Progress; m != nil {
 			fmt.Fprintf(d.target.Messages, "migration %s: batch %d, rows so far: %d\n", m.Migration, m.Batches, m.Rows)
-		} else if time.Since(began) >= quietTime && changes > 0 {
+		} else if time.Since(began) >= progressDelay && changes > 0 {
 			fmt.Fprintf(d.target.Messages, "%s done\n", CountChanges(changes))
 		}
 	}}
@@ -151,11 +152,11 @@ func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, e
 		done = append(done, result.Changes...)
 		result.Changes = done
 		// An apply that has lost the lock halfway must not undo the work of its successor.
-		if repeat := isUnheard(err) || isLocked(err) && steps == 0; !repeat {
+		if repeat := isPeerVersionUnknown(err) || isLocked(err) && steps == 0; !repeat {
 			return result, err
 		}
 		if deadline.IsZero() {
-			deadline = time.Now().Add(patience)
+			deadline = time.Now().Add(applyRetryTimeout)
 			d.target.announceWait(err)
 		}
 		if time.Now().After(deadline) || !pause(ctx, time.Second) {
@@ -166,10 +167,10 @@ func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, e
 
 func (t Target) announceWait(refusal error) {
 	cause := refusal.Error()
-	if isUnheard(refusal) {
+	if isPeerVersionUnknown(refusal) {
 		cause = "a location is still joining the fabric, or cannot be reached"
 	}
-	fmt.Fprintf(t.Messages, "waiting up to %.0f s: %s\n", patience.Seconds(), cause)
+	fmt.Fprintf(t.Messages, "waiting up to %.0f s: %s\n", applyRetryTimeout.Seconds(), cause)
 }
 
 func hasCode(err error, code string) bool {
@@ -179,9 +180,9 @@ func hasCode(err error, code string) bool {
 
 func isLocked(err error) bool { return hasCode(err, "application-locked") }
 
-// isUnheard reports whether a step needs the version of a location that has not been heard yet, as is usual in a new fabric.
-// Only the message tells this from a location that is too old.
-func isUnheard(err error) bool {
+// isPeerVersionUnknown reports whether a change needs the version of a location that has not reported it yet, as is usual in a new fabric.
+// Only the error text distinguishes this from a location that is too old.
+func isPeerVersionUnknown(err error) bool {
 	return hasCode(err, "upgrade-needed") && strings.Contains(err.Error(), "version is unknown")
 }
 

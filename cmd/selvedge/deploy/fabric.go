@@ -11,7 +11,7 @@ import (
 // IsFabricMissing reports whether Prepare failed because the location lacks the fabric.
 func IsFabricMissing(err error) bool { return client.NumOf(err) == client.NumFabricNotFound }
 
-// IsUnsupported reports whether a request failed because the location's version has no applications.
+// IsUnsupported reports whether a request failed because the location's version does not support applications.
 func IsUnsupported(err error) bool { return hasCode(err, "route-not-found") }
 
 func (t Target) system() Target {

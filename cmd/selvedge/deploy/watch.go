@@ -22,11 +22,11 @@ const (
 	debounce = 30 * time.Millisecond
 	// retryInterval is the pause after a failure that is not the project's fault.
 	retryInterval = 2 * time.Second
-	// rolloutPatience is how long a location may lack a version before it is named.
-	rolloutPatience = 10 * time.Second
+	// rolloutWarnAfter is how long a location may lack a version before the watcher prints a warning.
+	rolloutWarnAfter = 10 * time.Second
 )
 
-// Location is one location of a planet.
+// Location is one location of the development cluster (the "planet").
 type Location struct{ Name, URL string }
 
 // Watcher applies a folder whenever it changes, and prints the logs of the functions at all locations.
@@ -94,7 +94,7 @@ func (w *Watcher) sayReady() { w.ready.Do(func() { fmt.Fprint(w.out, w.Ready) })
 func isTransient(err error) bool {
 	_, unreachable := errors.AsType[*client.UnreachableError](err)
 	status := client.StatusOf(err)
-	return unreachable || isLocked(err) || isUnheard(err) || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
+	return unreachable || isLocked(err) || isPeerVersionUnknown(err) || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
 }
 
 // awaitChange returns when the folder differs from a snapshot and has stopped changing.
@@ -196,7 +196,7 @@ func (w *Watcher) announce(ctx context.Context, d *Deployment, result client.App
 	w.sayReady()
 }
 
-// awaitLocation reads at a location in the session of the apply, which succeeds once its writes have arrived.
+// awaitLocation reads at a location in the session of the apply, which succeeds once the apply's writes have replicated there.
 func (w *Watcher) awaitLocation(ctx context.Context, c *client.Client, location Location) bool {
 	for began, wait := time.Now(), pollInterval; ; {
 		there, err := c.At(location.URL)
@@ -206,7 +206,7 @@ func (w *Watcher) awaitLocation(ctx context.Context, c *client.Client, location 
 		if err == nil || !pause(ctx, wait) {
 			return err == nil
 		}
-		if wait != retryInterval && time.Since(began) > rolloutPatience {
+		if wait != retryInterval && time.Since(began) > rolloutWarnAfter {
 			wait = retryInterval
 			fmt.Fprintf(w.out, "%s still waiting for %s: %v\n", timeOfDay(), location.Name, err)
 		}

@@ -108,8 +108,8 @@ func (l *loader) entries(folder string) []fs.DirEntry {
 // collectNamedFiles records the files that the manifest names, and the folders above them.
 func (l *loader) collectNamedFiles() {
 	record := func(v any) {
-		for file := cleanPath(asString(v)); !l.named[file]; file = path.Dir(file) {
-			l.named[file] = true
+		for file := cleanPath(asString(v)); !l.explicitFiles[file]; file = path.Dir(file) {
+			l.explicitFiles[file] = true
 		}
 	}
 	for _, kind := range namedSources() {
@@ -125,13 +125,13 @@ func (l *loader) collectNamedFiles() {
 	}
 }
 
-// discover maps names to the files of a folder that declare an object by their name alone.
+// discover returns the files of a folder that the manifest does not name, by base name. Each declares an object of that name.
 func (l *loader) discover(folder string, extensions []string) map[string]string {
 	found := map[string]string{}
 	for _, entry := range l.entries(folder) {
 		file := folder + "/" + entry.Name()
 		switch name, extension := splitName(file); {
-		case l.named[file] || isCompanion(file):
+		case l.explicitFiles[file] || isCompanion(file):
 		case entry.IsDir():
 			l.failf(Position{File: file}, "folders in %s/ are not searched; move shared code to lib/, or name the file in %s", folder, ManifestFile)
 		case !slices.Contains(extensions, extension):

@@ -1,6 +1,6 @@
-// Package project translates between a project folder and the definition of an application.
+// Package project translates between a project folder and the definition of an application: one JSON value that declares what a fabric holds.
 //
-// Load reads selvedge.yaml and the files beside it, and reports all problems at once, each with its file and line.
+// Load reads the manifest, selvedge.yaml, and the files beside it, and reports all problems at once, each with its file and line.
 // Export is its inverse: loading the exported files gives the same definition. Only the imports of code may lead
 // out of the folder, and nothing is written outside it.
 //
@@ -126,10 +126,10 @@ func (p *Project) HasSite() bool { return len(asObject(p.definition["files"])) >
 // loader is the state of one Load.
 type loader struct {
 	*Project
-	root     *os.Root
-	named    map[string]bool // the files that the manifest names, which are not also found by their own names
-	bytes    int64           // read so far
-	problems Problems
+	root          *os.Root
+	explicitFiles map[string]bool // the files that the manifest names, which discover skips
+	bytes         int64           // read so far
+	problems      Problems
 }
 
 func (l *loader) failf(at Position, format string, args ...any) {
@@ -160,7 +160,8 @@ func openLoader(dir string) (*loader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &loader{Project: &Project{Dir: dir, functionFiles: map[string]string{}, positions: map[string]Position{}}, root: root, named: map[string]bool{}}, nil
+	return &loader{Project: &Project{Dir: dir, functionFiles: map[string]string{}, positions: map[string]Position{}}, root: root,
+		explicitFiles: map[string]bool{}}, nil
 }
 
 // DeclaredFabric returns the fabric that a folder's manifest names, even if the project has problems, or "".

@@ -26,7 +26,7 @@ func isSource(file string) bool {
 }
 
 // Scan takes a snapshot of a folder and of the inputs of its last Load. It leaves out other files, such as a log
-// or the data of a planet, and those that it cannot read, which Load reports.
+// or a database's data folder, and those that it cannot read, which Load reports.
 func Scan(dir string, inputs []string) Snapshot {
 	snapshot := Snapshot{}
 	record := func(file string) {

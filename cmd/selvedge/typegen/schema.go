@@ -14,10 +14,10 @@ type object = map[string]any
 // translator turns JSON Schemas into types. The target of each reference becomes an alias, which allows recursion and keeps the output
 // as small as the schema.
 type translator struct {
-	root    any               // the schema of the present collection
-	named   map[string]string // its aliases, by reference and CRDT node
-	aliases []string          // declarations
-	direct  []string          // aliases that were entered since the last object or array
+	root       any               // the schema of the present collection
+	aliasByRef map[string]string // its aliases, by reference and CRDT node
+	aliases    []string          // declarations
+	direct     []string          // aliases that were entered since the last object or array
 }
 
 // typeOf returns the type of a schema. declared is nil unless the value is the document or has CRDT declarations.
@@ -152,17 +152,17 @@ func (t *translator) members(s object, declared *crdtNode) (members []string) {
 		}
 		typ := t.typeOf(properties[name], fields[name])
 		if typ == anyType && properties == nil && fields[name] == nil {
-			typ = "unknown" // another part of the schema may give the type, which any would erase
+			typ = "unknown" // another part of the schema may give the type, which `any` would erase
 		}
 		members = append(members, literal(name)+marks[name]+": "+typ)
 	}
 	return members
 }
 
-// reference returns the alias for a pointer into the schema, and any for other references.
+// reference returns the alias for a pointer into the schema, and the type `any` for other references.
 func (t *translator) reference(ref string, declared *crdtNode) string {
 	key, target := fmt.Sprintf("%s %p", ref, declared), resolve(t.root, ref)
-	name, known := t.named[key]
+	name, known := t.aliasByRef[key]
 	switch {
 	case target == nil || known && slices.Contains(t.direct, name): // an alias cannot be defined by itself
 		return anyType
@@ -171,7 +171,7 @@ func (t *translator) reference(ref string, declared *crdtNode) string {
 	}
 	at := len(t.aliases)
 	name = fmt.Sprint("Schema", at+1)
-	t.named[key], t.aliases, t.direct = name, append(t.aliases, ""), append(t.direct, name)
+	t.aliasByRef[key], t.aliases, t.direct = name, append(t.aliases, ""), append(t.direct, name)
 	typ := t.typeOf(target, declared)
 	t.aliases[at], t.direct = "\n"+comment(ref)+"\ntype "+name+" = "+typ+"\n", t.direct[:len(t.direct)-1]
 	return name

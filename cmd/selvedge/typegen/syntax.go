@@ -35,7 +35,7 @@ func union(types []string) string { return join(types, " | ", neverType, anyType
 
 func intersection(types []string) string { return join(types, " & ", anyType, neverType) }
 
-// join combines types with an operator that ignores one type and is decided by another.
+// join combines types with an operator, given the operator's neutral and absorbing elements.
 func join(types []string, operator, neutral, absorbing string) string {
 	types = slices.Compact(slices.DeleteFunc(types, func(t string) bool { return t == neutral }))
 	switch {

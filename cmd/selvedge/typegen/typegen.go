@@ -98,7 +98,7 @@ func signature(file string) string {
 
 // collection returns the type of the documents of a collection.
 func (t *translator) collection(c collection) string {
-	t.root, t.named = c.Schema, map[string]string{}
+	t.root, t.aliasByRef = c.Schema, map[string]string{}
 	if form, _ := c.Schema.(object); form["rule"] != nil {
 		t.root = form["rule"]
 	}
