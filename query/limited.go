@@ -15,7 +15,7 @@ import (
 // as filters so that they can use indexes, but the snapshot enforces them regardless.
 type Limited interface {
 	rows.Snapshot
-	// All reports whether a collection is fully visible. Plans over other collections omit
+	// All reports whether a collection is fully visible. Plans over partly visible collections omit
 	// estimates, which would reveal hidden documents.
 	All(c *rows.Collection) bool
 	// Shape returns a key that is equal for callers that can share plans.

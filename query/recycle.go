@@ -2,8 +2,8 @@ package query
 
 import "github.com/selvedge-db/selvedge/query/exec"
 
-// recycle keeps the figures of a finished run and hands the run to a later query. It is called before Start returns, so
-// only lists and Kill can reach the run at the same time, and they go through withRun.
+// recycle keeps the statistics of a finished run and hands the run to a later query. It is called before Start returns, so
+// only the listing of running queries and Kill can reach the run at the same time, and they go through withRun.
 func (x *Execution) recycle(run *exec.Run) {
 	if x.r.Options.Profile != 0 || x.r.Part != nil || len(run.Warnings()) > 0 {
 		return

@@ -13,22 +13,22 @@ import (
 type Part struct {
 	Checked *check.Checked // takes the place of the text
 	NowMs   int64          // of DATE_NOW, which is the same in all parts
-	// Remote is set for the final part. Lists do not show its text, because it may run outside the regions.
+	// Remote is set for the final part. Query listings do not show its text, because it may run outside the regions.
 	Remote Remote
 }
 
 // Remote is the regional parts of a query, as its final part sees them.
 type Remote interface {
 	exec.Remote
-	// AddStats returns the figures of the final part plus those of the regions.
+	// AddStats returns the statistics of the final part plus those of the regions.
 	AddStats(Stats) Stats
-	// Warnings returns those of the regions so far.
+	// Warnings returns the warnings that the regions have sent so far.
 	Warnings() []Warning
 	// Close is called by Execution.Close. It must not block.
 	Close()
 }
 
-// withheldText stands in lists for the text of a query over regions.
+// withheldText replaces the text of a query over regions in query listings.
 const withheldText = "(a query over regions)"
 
 func (r *Request) remote() Remote {

@@ -1,8 +1,8 @@
 // Package aggregate computes the aggregates of queries, pipelines and incremental queries.
 //
-// An Accumulator has a bounded size, so it fits into one cell of a state table. A Multiset keeps one cell for each distinct value,
-// for distinct counts and for minima and maxima that values can leave again. Sums are exact, so results do not depend on the order of
-// values or on how they were divided and merged. What nulls and values of other types do is for each language to say, before it adds them.
+// An Accumulator has a bounded size, so it fits into one cell (key-value entry) of a state table. A Multiset keeps one cell for each distinct value,
+// for distinct counts and for minima and maxima with retractions. Sums are exact, so results do not depend on the order of
+// values or on how they were divided and merged. Callers deal with nulls and values of the wrong type before they add a value.
 package aggregate
 
 import (

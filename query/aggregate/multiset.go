@@ -54,7 +54,7 @@ func (m Multiset) Add(v value.Value, weight int64) (distinct int64) {
 	return 0
 }
 
-// Each visits the distinct values in ascending order until visit returns false. They stay valid.
+// Each visits the distinct values in ascending order until visit returns false. The caller may keep the values.
 func (m Multiset) Each(visit func(v value.Value, weight int64) bool) {
 	m.Cells.Scan(m.start(), m.end(), func(_, cell []byte) bool {
 		weight, text := splitCell(cell)
@@ -62,8 +62,8 @@ func (m Multiset) Each(visit func(v value.Value, weight int64) bool) {
 	})
 }
 
-// AddExtreme is Add for the kind Min or Max and a value that is not null. Given the extreme before, or null for an empty multiset, it returns the one after.
-// It scans only when the extreme leaves, and then from there, so it does not pass the tombstones of earlier extremes.
+// AddExtreme is Add for the kind Min or Max and a value that is not null. It takes the current extreme (null if empty) and returns the new one.
+// It scans only when the extreme is retracted, starting at that key, so it does not pass the tombstones of earlier extremes.
 func (m Multiset) AddExtreme(kind Kind, extreme, v value.Value, weight int64) value.Value {
 	distinct, order := m.Add(v, weight), value.Compare(v, extreme)
 	if distinct > 0 && (extreme.IsNull() || (order < 0) == (kind == Min)) {

@@ -66,12 +66,12 @@ func (a *analysis) index(ops ...ast.Operation) {
 func (a *analysis) variable(name string) *ast.Variable {
 	v := &ast.Variable{Name: name + strconv.Itoa(a.variables), ID: a.variables, Internal: true}
 	a.variables++
-	a.claimName(v)
+	a.reserveName(v)
 	return v
 }
 
-// claimName renames a variable that would hide a collection, or clash with another variable, in the text of a regional part.
-func (a *analysis) claimName(v *ast.Variable) {
+// reserveName renames a variable that would hide a collection, or clash with another variable, in the text of a regional part.
+func (a *analysis) reserveName(v *ast.Variable) {
 	for {
 		if _, exists := a.Reader.Collection(v.Name); !exists && !a.names[v.Name] {
 			a.names[v.Name] = true
@@ -125,10 +125,10 @@ func (a *analysis) opaque(e ast.Expr) bool {
 	return f != nil && callsByName(f)
 }
 
-// staysAtLocation reports whether each location has its own rows of a collection, so that a member cannot read it for another location.
-func staysAtLocation(c *rows.Collection) bool { return c.Local && c.Placement == nil }
+// isUnreplicated reports whether each location has its own rows of a collection, so that a member cannot read it for another location.
+func isUnreplicated(c *rows.Collection) bool { return c.Local && c.Placement == nil }
 
-// needsCoordinator reports whether only the location that was asked can evaluate an expression.
+// needsCoordinator reports whether only the coordinator can evaluate an expression.
 func (a *analysis) needsCoordinator(e ast.Expr) bool {
 	named := e
 	if c, f := functionOf(e); f != nil && f.Reads {
@@ -145,19 +145,19 @@ func (a *analysis) needsCoordinator(e ast.Expr) bool {
 	name, _ := a.collectionName(named)
 	name, _, _ = strings.Cut(name, "/")
 	c, exists := a.Reader.Collection(name)
-	return exists && staysAtLocation(c) || a.opaque(e)
+	return exists && isUnreplicated(c) || a.opaque(e)
 }
 
 // lookup is a call of DOCUMENT that reads a placed collection.
 type lookup struct {
 	collection *rows.Collection
 	argument   ast.Expr      // the key, the _id, or an array of them
-	keys       []value.Value // those that are known
-	complete   bool          // it reads no others
+	keys       []value.Value // the keys that are known before the query runs
+	complete   bool          // the call reads no other keys
 	array      bool
 }
 
-// lookupOf returns nil for other expressions.
+// lookupOf returns nil unless e is a call of DOCUMENT that reads a placed collection.
 func (a *analysis) lookupOf(e ast.Expr) *lookup {
 	c, ok := e.(*ast.Call)
 	if !ok || c.Name != "DOCUMENT" {
@@ -224,8 +224,8 @@ func (a *analysis) firstPlaced(ops ...ast.Operation) string {
 
 func (a *analysis) touchesPlaced(ops ...ast.Operation) bool { return a.firstPlaced(ops...) != "" }
 
-// foreignKey returns a region other than the given one whose keys must not leave it, and of which the operations have a key.
-func (a *analysis) foreignKey(here string, ops ...ast.Operation) (owner string) {
+// leakedKeyRegion returns a region whose policy would be broken by sending ops to the region here, because ops contain one of its keys, or "".
+func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner string) {
 	var search func(v value.Value) bool
 	isKey := func(text string) bool {
 		prefix, rest, _ := strings.Cut(text, ":")

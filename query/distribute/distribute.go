@@ -1,5 +1,8 @@
 // Package distribute cuts a query over placed collections into regional parts and a final part. It is pure.
 //
+// A region is a partition of a fabric that only some locations, its members, store. A placed collection has its rows in regions, usually by
+// the value of its placing field; other collections are global. The final part runs at the coordinator, the location that received the query.
+//
 // A regional part is a query of its own, written for each region without the conditions that concern other regions. Its rows are
 // arrays: the sort keys, then the columns that the final part needs. The final part reads them with FOR row IN GATHER(n).
 //
@@ -26,7 +29,7 @@ import (
 
 // Config is what a query is cut for.
 type Config struct {
-	Reader  rows.Reader // the parent's definitions, as the caller sees them
+	Reader  rows.Reader // the fabric's definitions, as the caller sees them
 	Bind    value.Value
 	Regions []region.Region // by name
 	Member  []string        // the regions that have this location
@@ -51,8 +54,8 @@ const useHeader = "name one region in the header " + region.Header
 type Query struct {
 	// Home is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
 	Home   string
-	Writes bool // then it has a Home
-	// ReadsLocal means that it reads a local collection or a global materialized query. Only a final part waits for the latter to catch up.
+	Writes bool // a query that writes always has a Home
+	// ReadsLocal means that the query reads a local collection or a global materialized query. Only a final part waits for the latter to catch up.
 	ReadsLocal bool
 
 	analysis *analysis
@@ -60,7 +63,7 @@ type Query struct {
 	body     *ast.Block
 }
 
-// Analyze takes over a checked query. It returns nil if the query names no placed collection.
+// Analyze finds the regions of a checked query, and takes ownership of that query. It returns nil if the query names no placed collection.
 func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	a := newAnalysis(checked, cfg)
 	if !a.touchesPlaced(checked.Query.Body.Ops...) {
@@ -68,7 +71,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	}
 	q := &Query{analysis: a, checked: checked, body: normalize(checked.Query.Body, a), Writes: len(checked.Writes) > 0}
 	a.index(q.body.Ops...)
-	q.ReadsLocal = slices.ContainsFunc(checked.Reads, staysAtLocation)
+	q.ReadsLocal = slices.ContainsFunc(checked.Reads, isUnreplicated)
 	touched := regionsTouched(q.body, a)
 	if err := cmp.Or(a.exhausted(), a.err); err != nil {
 		return nil, err
@@ -91,7 +94,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 // mayRunIn reports whether a member of a region may get the whole text, and has all the data.
 func (q *Query) mayRunIn(name string) bool {
 	a := q.analysis
-	return a.foreignKey(name, q.checked.Query.Body.Ops...) == "" && a.exhausted() == nil &&
+	return a.leakedKeyRegion(name, q.checked.Query.Body.Ops...) == "" && a.exhausted() == nil &&
 		(slices.Contains(a.Member, name) || !q.ReadsLocal && !anyExpr(q.body.Ops, a.needsCoordinator))
 }
 
@@ -116,7 +119,7 @@ type Request struct {
 	Bind   value.Value
 }
 
-// Cut may be called once, for a query that only reads.
+// Cut splits the query into its parts. It may be called only once, and only for a query that only reads.
 func (q *Query) Cut() (*Plan, error) {
 	c := &cutter{analysis: q.analysis, once: ast.Set{}, portable: ast.Set{}}
 	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.Home }); i >= 0 {
@@ -136,7 +139,7 @@ func (q *Query) Cut() (*Plan, error) {
 	return &Plan{Parts: c.parts, Final: &final}, nil
 }
 
-// Regions lists the regions that the plan asks.
+// Regions lists the regions to which the plan sends requests.
 func (p *Plan) Regions() []string {
 	names := []string{}
 	for _, part := range p.Parts {

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// walk is what a traversal or a path search needs of regions.
+// walk describes which regions a graph traversal or a path search reads.
 type walk struct {
 	placed *rows.Collection // of some edges, or of a constant start; nil if there is none
 	// followable means that all edges that lead on from a vertex are global or in one region. The executor then notices when the walk
@@ -19,10 +19,10 @@ type walk struct {
 	// perEdge means that each row comes from one placed edge, so that the rows of all regions add up to the result.
 	perEdge bool
 	edges   []*region.Placement
-	local   bool // some edges stay at their location
+	local   bool // some edge collection is not replicated
 }
 
-// walkOf returns a followable walk over nothing for other operations.
+// walkOf analyzes a traversal or a path search. For any other operation it returns an empty, followable walk.
 func walkOf(o ast.Operation, a *analysis) walk {
 	w := walk{followable: true}
 	var set ast.EdgeSet
@@ -49,7 +49,7 @@ func walkOf(o ast.Operation, a *analysis) walk {
 	for _, edges := range edgesOf(set, a.Reader) {
 		c, exists := a.Reader.Collection(edges.Collection.Name)
 		if !exists || c.Placement == nil {
-			w.perEdge, w.local = false, w.local || exists && staysAtLocation(c)
+			w.perEdge, w.local = false, w.local || exists && isUnreplicated(c)
 			continue
 		}
 		field := placingField(c)

@@ -17,7 +17,7 @@ type footprint struct {
 	regions map[string]bool
 }
 
-// regionsTouched returns the sorted regions of a normalized query. Those of writes need not exist.
+// regionsTouched returns the sorted regions of a normalized query. A region that a write names is listed even if it does not exist.
 func regionsTouched(body *ast.Block, a *analysis) []string {
 	if a.Confined {
 		return []string{a.Regions[0].Name}
@@ -106,7 +106,7 @@ func (f footprint) fieldOf(doc ast.Expr, name string) ast.Expr {
 	return attribute(doc, name)
 }
 
-// addKey reports whether a key tells the region. That of a row which the query has read is added by the read.
+// addKey adds the region of a key, and reports whether the key determines one. For a row that the query has read, the read adds the region.
 func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
 	if l, ok := f.locatorOf(key); ok && l.shards == 0 {
 		return true

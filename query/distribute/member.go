@@ -42,7 +42,8 @@ func PartialAggregates(checked *check.Checked) error {
 	return nil
 }
 
-// CheckPublic enforces the policy aggregates on a query to which PartialAggregates is applied next. Each public field is "collection.field".
+// CheckPublic enforces the region policy "aggregates": only counts, sums and averages, grouped by public fields, may leave the region.
+// The caller applies PartialAggregates next. Each public field is "collection.field".
 func CheckPublic(checked *check.Checked, public []string) error {
 	_, collect := lastCollect(checked.Query.Body)
 	if collect == nil || collect.Into != nil {

@@ -24,12 +24,12 @@ func normalize(body *ast.Block, a *analysis) *ast.Block {
 	return &ast.Block{Pos: body.Pos, Ops: rewriteBlocks(ast.TransformAll(body.Ops, n.expression), n.operations)}
 }
 
-// uniqueNames lets the variables of different blocks stand in one text.
+// uniqueNames renames variables, so that those of different blocks do not clash in the text of a regional part.
 func uniqueNames(body *ast.Block, a *analysis) {
 	clear(a.names)
 	eachOperation(body.Ops, func(o ast.Operation, _ []ast.Operation) {
 		for _, v := range ast.Declares(o) {
-			a.claimName(v)
+			a.reserveName(v)
 		}
 	})
 }

@@ -53,7 +53,7 @@ func placingField(c *rows.Collection) string {
 	return c.Placement.Field()
 }
 
-// regionOf returns the region of the rows that have a value, or "" if no row can have it.
+// regionOf returns the region of the rows in which the field equals v, or "" if no row can have it.
 func (l locator) regionOf(v value.Value) string {
 	p := region.Placement{By: l.field}
 	if l.shards > 0 {
@@ -154,7 +154,7 @@ func (f conditionFolder) foldList(x *ast.Binary) ast.Expr {
 	return &ast.Binary{Op: x.Op, L: x.L, R: f.narrowed(x.R, items)}
 }
 
-// narrowed returns a list that has only some of its items. It keeps one that is computed elsewhere, whose variables may be out of scope here.
+// narrowed returns list reduced to items. A list that is computed elsewhere stays whole, because its variables may be out of scope here.
 func (f conditionFolder) narrowed(list ast.Expr, items []ast.Expr) ast.Expr {
 	values := make([]value.Value, len(items))
 	for i, item := range items {
@@ -194,7 +194,7 @@ func (f conditionFolder) assumed(e ast.Expr) (locator, bool) {
 	return l, ok && !l.optional && (f.row == nil || l.row == f.row)
 }
 
-// foreign reports whether no row of the region has a value.
+// foreign reports whether e is a constant that the field l cannot have in this region.
 func (f conditionFolder) foreign(l locator, e ast.Expr) bool {
 	v, known := f.constant(e)
 	return known && l.regionOf(v) != f.region

@@ -156,6 +156,7 @@ func (p *pushdown) groupsWithinRegion(o ast.Operation) bool {
 	})
 }
 
+// hasPhases reports whether a COLLECT can be split into partial aggregation and a merge.
 func hasPhases(o *ast.Collect) bool {
 	return o.Into == nil && !slices.ContainsFunc(o.Aggregates, func(a ast.Aggregate) bool {
 		_, ok := fn.LookupAggregate(fn.PartialPrefix + a.Func)
@@ -231,7 +232,7 @@ func (p *pushdown) project(rest []ast.Operation) []ast.Operation {
 		p.columnAt[ast.String(k.Expr)] = i
 	}
 	distinct := false
-	if r, ok := rest[0].(*ast.Return); ok && p.computable(r) && uses(r).Within(p.regional) && p.foreignKey("", r) == "" {
+	if r, ok := rest[0].(*ast.Return); ok && p.computable(r) && uses(r).Within(p.regional) && p.leakedKeyRegion("", r) == "" {
 		distinct, rest = r.Distinct, []ast.Operation{&ast.Return{Distinct: r.Distinct, Expr: p.column(r.Expr)}}
 	}
 	rest = ast.TransformAll(rest, func(e ast.Expr) ast.Expr {

@@ -23,7 +23,7 @@ func (p *pushdown) addRequests() {
 			continue
 		}
 		ops = p.withPrelude(ast.TransformAll(rewriteBlocks(ops, f.specialize), p.narrowParameter))
-		if owner := p.foreignKey(r.Name, ops...); owner != "" {
+		if owner := p.leakedKeyRegion(r.Name, ops...); owner != "" {
 			p.fail(refuse("the query would send a key of region %s to region %s: compare the key with _key or the placing field in a FILTER, or %s", owner, r.Name, useHeader))
 		}
 		p.part.Requests = append(p.part.Requests, render(r.Name, ops, p.bind))

@@ -12,10 +12,10 @@ import (
 type listTable struct {
 	t          *task
 	key, probe closure.Eval
-	row        []value.Value // that key reads
+	row        []value.Value // the scratch row on which key is evaluated
 	slot       int           // of the element in row
 
-	array   value.Value      // the last one
+	array   value.Value      // the array of the last call of find
 	items   []value.Value    // its elements, kept because an array of a document is parsed at each call of Items
 	first   map[string]int32 // by key, the position of its first element, counted from 1
 	after   []int32          // by element, the position of the next one with its key, or 0
@@ -27,7 +27,7 @@ type listTable struct {
 // find returns the elements whose key equals the probe of a row, in their order. They are valid until the next call.
 func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
 	changed := !value.Identical(array, h.array)
-	h.array = array // so that the next comparison ends at the addresses
+	h.array = array // so that the next value.Identical only has to compare pointers
 	if changed {
 		h.t.shrink(h.held)
 		h.items, h.first, h.after, h.held = array.Items(), nil, nil, 0
@@ -78,7 +78,7 @@ func (h *listTable) keyOf(item value.Value) value.Value {
 	return h.eval(h.key, h.row)
 }
 
-// eval computes a value that is not kept, and so returns the memory of its functions at once.
+// eval computes a value that is not kept, and so releases at once the memory that the evaluation charged to the query.
 func (h *listTable) eval(eval closure.Eval, row []value.Value) value.Value {
 	before := h.t.grown
 	v := eval(&h.t.env, row)

@@ -13,7 +13,7 @@ import (
 // NumberWrongScope is the number of the error for a query that would combine the rows of two regions.
 const NumberWrongScope = 30152
 
-// Remote delivers the rows of the regional parts of a query.
+// Remote delivers the rows of the regional parts of a query: the subqueries that package distribute sends to regions.
 type Remote interface {
 	// Next returns further rows of a part, and none at its end.
 	Next(ctx context.Context, part int) ([]value.Value, error)
@@ -89,7 +89,7 @@ func checkKeyRegion(here string, c *rows.Collection, key string) error {
 	return nil
 }
 
-// checkEdgeRegion refuses to look for edges of a vertex that the placement puts into another region.
+// checkEdgeRegion refuses to look for edges of a vertex that the placement puts into another region. mark is 'o' for outbound, 'i' for inbound.
 func checkEdgeRegion(here string, c *rows.Collection, mark byte, vertex string) error {
 	if here == "" || c.Placement == nil {
 		return nil

@@ -37,7 +37,7 @@ func (p *Pool) Recycle(r *Run) {
 	p.runs.Put(r)
 }
 
-// takeOrNew takes the value that free points to, or allocates one if it is taken.
+// takeOrNew takes the value that free points to, or allocates one if *free is nil.
 func takeOrNew[T any](free **T) *T {
 	out := *free
 	if out == nil {

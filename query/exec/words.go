@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// wordAccess finds documents by words.
+// wordAccess finds documents through a fulltext index.
 type wordAccess struct {
 	collection   *rows.Collection
 	index        *rows.Index

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn"
 )
 
-// dataflow makes the variables of a query, and follows them and side effects through its nested plans. It knows neither
+// dataflow allocates the variables of a query, and tracks variable uses and side effects through nested plans. It knows neither
 // schema, statistics nor rules.
 type dataflow struct {
 	whole        *Plan
@@ -18,7 +18,7 @@ type dataflow struct {
 	subqueries   int
 }
 
-// seen keeps the numbers of new variables above those of the query.
+// seen records existing variables, so that new variables get higher IDs.
 func (d *dataflow) seen(list ...*ast.Variable) {
 	for _, v := range list {
 		if v != nil {
@@ -58,7 +58,7 @@ func (d *dataflow) visit(list []Node, f func(ast.Expr) bool) {
 	}
 }
 
-// rewriteAll puts what f gives in place of expressions, from the leaves up, in nodes and all plans within them.
+// rewriteAll replaces each expression with the result of f, from the leaves up, in nodes and all plans within them.
 func (d *dataflow) rewriteAll(list []Node, f func(ast.Expr) ast.Expr) {
 	for _, n := range list {
 		edit(n, func(e ast.Expr) ast.Expr {
@@ -91,7 +91,7 @@ func (d *dataflow) onlyCounted(list []Node, v *ast.Variable) bool {
 	return counted && !other
 }
 
-// replace puts expressions in place of variables in all nodes from place i up, and in the plans within them.
+// replace puts expressions in place of variables in the nodes of list, and in the plans within them.
 func (d *dataflow) replace(list []Node, by map[*ast.Variable]ast.Expr) {
 	for _, n := range list {
 		edit(n, func(e ast.Expr) ast.Expr {
@@ -144,7 +144,7 @@ func (d *dataflow) count(p *Plan, out map[*ast.Variable]int) {
 	}
 }
 
-// gathered tells whether a variable is gathered by name by an INTO somewhere.
+// gathered reports whether a COLLECT ... INTO, at any depth, captures the variable by name.
 func (d *dataflow) gathered(list []Node, v *ast.Variable) bool {
 	return slices.ContainsFunc(list, func(n Node) bool {
 		if c, ok := n.(*Collect); ok && slices.Contains(c.Gather, v) {
@@ -163,7 +163,7 @@ func (d *dataflow) gathered(list []Node, v *ast.Variable) bool {
 	})
 }
 
-// definitions gives what calculations of a plan set, each in terms of variables that no calculation sets.
+// definitions maps the variables of a plan's calculations to their expressions, with earlier ones inlined. It omits long and unsteady ones.
 func (d *dataflow) definitions(p *Plan) map[*ast.Variable]ast.Expr {
 	out, sizes := map[*ast.Variable]ast.Expr{}, map[*ast.Variable]int{}
 	for _, n := range p.nodes {
@@ -257,14 +257,14 @@ func (d *dataflow) reads(n Node) varSet {
 
 // addReads is addUses for expressions whose subqueries have been planned.
 func (d *dataflow) addReads(out varSet, e ast.Expr) {
-	var mine varSet
+	var declared varSet
 	found := varSet{}
 	ast.Walk(e, func(x ast.Expr) bool {
 		switch x := x.(type) {
 		case *ast.Ref:
 			found.add(x.Var)
 		case *ast.Expansion:
-			mine = mine.with(x.Current, x.Element)
+			declared = declared.with(x.Current, x.Element)
 		case *ast.Subquery:
 			if p := d.inline[x]; p != nil {
 				found.union(d.planReads(p))
@@ -274,7 +274,7 @@ func (d *dataflow) addReads(out varSet, e ast.Expr) {
 		return true
 	})
 	for v := range found {
-		if !mine[v] {
+		if !declared[v] {
 			out[v] = true
 		}
 	}
@@ -282,12 +282,12 @@ func (d *dataflow) addReads(out varSet, e ast.Expr) {
 
 // planReads gives the variables that a plan within another one needs from outside.
 func (d *dataflow) planReads(p *Plan) varSet {
-	out, mine := varSet{}, varSet{}
+	out, declared := varSet{}, varSet{}
 	for _, n := range p.nodes {
 		out.union(d.reads(n))
-		mine.add(sets(n)...)
+		declared.add(sets(n)...)
 	}
-	for v := range mine {
+	for v := range declared {
 		delete(out, v)
 	}
 	return out

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// filtersAbove returns the filters right above place i, up to the first one that must see all its rows.
+// filtersAbove returns the filters right above node i, up to the first one that may fail or cannot be moved.
 func (w rewriter) filtersAbove(p *Plan, i int) []*Filter {
 	var out []*Filter
 	for _, n := range p.nodes[i+1:] {
@@ -45,7 +45,7 @@ func (w rewriter) hashJoinLists(p *Plan) bool {
 	return changed
 }
 
-// repeatsArray reports whether the loop at place i can run several times over the same array.
+// repeatsArray reports whether the loop at node i can run several times over the same array.
 func (w rewriter) repeatsArray(p *Plan, i int, in ast.Expr) bool {
 	var v *ast.Variable
 	switch in := in.(type) {

@@ -15,7 +15,7 @@ type Assumption struct {
 	Holds bool
 }
 
-// Suits reports whether the plan is right for an object of parameters.
+// Suits reports whether the bind parameters satisfy all assumptions of the plan.
 func (p *Plan) Suits(bind value.Value) bool {
 	for _, a := range p.Assumptions {
 		if v, ok := evaluate(a.Cond, bind.Get); !ok || truth(v) != a.Holds {
@@ -93,7 +93,7 @@ func silent(e ast.Expr) bool {
 	return ok
 }
 
-// foldParameters decides the alternatives of filters that depend on parameters alone.
+// foldParameters evaluates the parts of filter conditions that depend on parameters alone.
 func (s specializer) foldParameters(p *Plan) bool {
 	changed := false
 	for _, n := range p.nodes {
@@ -103,7 +103,7 @@ func (s specializer) foldParameters(p *Plan) bool {
 		}
 		before, parts := len(s.whole.Assumptions), conjuncts(f.Cond)
 		for i, part := range parts {
-			if len(uses(part)) > 0 { // the others run once, before the loop, and need no plan of their own
+			if len(uses(part)) > 0 { // conjuncts without variables run once, before the loop, and need no plan of their own
 				parts[i] = s.condition(part)
 			}
 		}

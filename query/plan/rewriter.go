@@ -4,12 +4,12 @@ package plan
 // becomes of a plan, they run other rules on it.
 type rewriter struct {
 	*dataflow
-	mutant string
+	mutant string                     // a bug that a test injects on purpose; empty otherwise
 	run    func(rule string, p *Plan) // does nothing if the rule is off
-	over   func() bool
+	over   func() bool                // reports whether planning was cancelled
 }
 
-// rewriting makes a rule of a method of rewriter.
+// rewriting adapts a method of rewriter to the signature of an optimizer rule.
 func rewriting(method func(rewriter, *Plan) bool) func(*builder, *Plan) bool {
 	return func(b *builder, p *Plan) bool {
 		run := func(rule string, p *Plan) {

@@ -16,7 +16,7 @@ type strict struct {
 	typed    bool // a comparison between different types is unknown too
 }
 
-// when returns an expression that is true exactly if e is known and has the truth value of the second argument.
+// when returns an expression that is true exactly if e is known and has the truth value want.
 func (s strict) when(e ast.Expr, want bool) ast.Expr {
 	switch e := e.(type) {
 	case *ast.Unary:
@@ -58,7 +58,7 @@ func (s strict) when(e ast.Expr, want bool) ast.Expr {
 	return out
 }
 
-// nullSensitiveArray returns the array whose null elements could give e the truth value of the second argument. It returns
+// nullSensitiveArray returns the array whose null elements could give e the truth value want. It returns
 // nil if null elements cannot match.
 func nullSensitiveArray(e ast.Expr, want bool) ast.Expr {
 	switch e := e.(type) {
