@@ -30,7 +30,7 @@ func (s *Service) openAudit(cfg *Config) *audit.Log {
 		}})
 }
 
-// auditFabric finds the fabric that holds a tenant's audit log. For an unknown tenant it is that of the planet's own tenant.
+// auditFabric finds the fabric that holds a tenant's audit log. For an unknown tenant it is that of the operator's tenant.
 func (s *Service) auditFabric(tenant string) (*fabric.Fabric, error) {
 	if tenant != "" {
 		if f, err := s.planet.Fabric(tenant, SystemFabric); err == nil && f.Here() {

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
-// Carryover is what a Service keeps of a fabric only in memory, and clients would miss after a move to another machine. It can
+// Carryover is the in-memory state of a fabric that must follow it when it moves to another machine of the location. It can
 // be sent as JSON.
 type Carryover struct {
 	Fabric       routing.Fabric

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Eviction asks to evict locations from the planet.
+// Eviction asks to remove locations from the whole installation (the planet).
 type Eviction struct {
 	Locations []string
 	Replace   bool // take over their anchors, and keep their fabrics for new locations of the same names
@@ -16,7 +16,7 @@ type Eviction struct {
 type EvictedFabric struct {
 	Tenant, Fabric string
 	Outcome        string // "evicted", "kept", "lost" or "blocked"
-	NewAnchor      string // empty if the anchor stays
+	NewAnchor      string // the location that now decides on the fabric's membership; empty if unchanged
 	Warning        string // explains "lost" and "blocked"
 }
 

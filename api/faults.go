@@ -9,10 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 )
 
-// FaultRange selects the faults of a retry.
+// FaultRange selects the faults to retry. A fault is the record of a message that a function or pipeline could not handle.
 type FaultRange = faults.Range
 
-// RequestDelivery is one attempt to send a request of a worker.
+// RequestDelivery is one attempt to send an outgoing HTTP request of a function or pipeline.
 type RequestDelivery = requests.Delivery
 
 // Worker has the verbs that functions and pipelines share, for one of them and one caller.

@@ -23,7 +23,7 @@ type PartitionInfo struct {
 	ID    string                // its stored name; Name shows a location in place of its number
 }
 
-// withGlobal adds the global subscriptions to a list of local ones: the one named only, or all when only is empty.
+// withGlobal adds the global subscriptions to a list of local ones: all of them, or just the one whose name is in the parameter only.
 func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, only string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
 	add := func(g *partition.Subscription) error {
 		if g.Spec.Pipeline != "" && !readsWorker(c, g.Spec.Pipeline) {

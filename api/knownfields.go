@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// The first documents of a collection, up to these bounds, stand for all.
+// KnownFields samples the first documents of a collection, up to these bounds.
 const (
 	sampledDocuments = 20
 	sampledBytes     = 1 << 20
 )
 
 // KnownFields gives the top-level names in the collection's schema, its indexes and its first documents, so that the import can point out
-// near misses. It waits for nothing, and gives none to a caller who may not know all of them.
+// likely typos. It waits for nothing, and returns nil to a caller who may not know all of them.
 func (r *ImportRequest) KnownFields(c *Call) []string {
 	collection := r.Collection
 	if c.open(collection) != nil || !c.namesFields(collection) {
@@ -50,7 +50,7 @@ func (r *ImportRequest) KnownFields(c *Call) []string {
 		documents, bytes = documents+1, bytes+len(d.Text)
 		return documents < sampledDocuments && bytes < sampledBytes
 	})
-	if strings.EqualFold(r.PrimaryKey, "key") { // it becomes the _key, so it is no near miss of that
+	if strings.EqualFold(r.PrimaryKey, "key") { // it becomes the _key, so it is not a typo
 		names[r.PrimaryKey] = true
 	}
 	delete(names, "_key") // of the primary index

@@ -97,7 +97,7 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 	}
 }
 
-// checkScope refuses a collection whose changes are in the log of another scope.
+// checkScope refuses a collection whose changes are in another log: the parent fabric and each of its regions have their own.
 func (l *liveCaller) checkScope(collection string) error {
 	global, err := scope.Locate(l.call.Fabric, collection)
 	if global {

@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// This file is the part of the request path that chooses among the machines of a location. See package routing.
+// This file is the part of the request path that chooses among the machines of a location. Package routing explains owner and followed copy.
 
-// authenticateAndRoute is the rest of authenticate for a request with a Visit.
+// authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour if the request cannot run on this machine now.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	s, c, e := r.service, r.Call, r.Envelope
 	if s.Routes.Follower() {
@@ -44,7 +44,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	} else {
 		err = s.openFabric(ctx, c, e)
 	}
-	if c.followed && (err != nil || !r.fitsFollowed() || s.SubjectLimits.apply(ctx, c)) {
+	if c.followed && (err != nil || !r.fitsFollowed() || s.SubjectLimits.hasLimits(ctx, c)) {
 		r.Detour = &routing.Elsewhere{Machine: r.Visit.Machine}
 		return r.Detour
 	}
@@ -54,7 +54,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	return err
 }
 
-// chooseOnMachine is choose on a machine that may only follow the parent.
+// chooseOnMachine chooses the request's region on a machine whose copy of the parent fabric may be read-only.
 func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err error) {
 	r := s.request
 	c, e := r.Call, r.Envelope
@@ -76,7 +76,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	return cmp.Or(r.enterRoute(routing.Running), err) // the parent's machine can fetch keys, and knows whether the parent is moving
 }
 
-// deferToOwner lets the owner refuse a caller, because it counts the failures of the whole location.
+// deferToOwner sends a refused request to the owner machine, which counts the failed logins of the whole location.
 func (r *Request) deferToOwner(err error) error {
 	if r.Visit != nil && r.service.Routes.Follower() && !routing.IsViaOwner(r.ctx) {
 		r.Detour = &routing.Elsewhere{Machine: routing.Owner}
@@ -110,7 +110,7 @@ func (r *Request) need() routing.Need {
 	return routing.Running
 }
 
-// fitsFollowed checks the collections that are known before the verb. A query may read the definitions of graphs and saved queries.
+// fitsFollowed reports whether a read-only copy can serve the request's collection or, for a query, the definitions of graphs and saved queries.
 func (r *Request) fitsFollowed() bool {
 	f := r.Call.Fabric
 	if !r.Call.speculative {
@@ -125,7 +125,7 @@ func (r *Request) fitsFollowed() bool {
 	return true
 }
 
-// admitSpeculative is admit for a query on a followed copy. It waits only briefly for a turn, because a move would cut it off.
+// admitSpeculative is admit for a query on a followed copy. It waits only briefly for a core, because a move of the fabric would abort it.
 func (r *Request) admitSpeculative(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.service.Offload.Budget)
 	defer cancel()

@@ -26,7 +26,7 @@ const maxMaterialized = 64
 // buildWait is how long a request waits for rows to be built or dropped. The work continues after that.
 const buildWait = 2 * time.Second
 
-// UpkeepTurn waits for a processor turn for background work. The tenant pays
+// UpkeepTurn waits until background work may use a processor core. The tenant pays
 // for it as for a request.
 func UpkeepTurn(ctx context.Context, s *Service, tenant string) (rows.Turn, func(charged time.Duration)) {
 	w := &metering.Work{}

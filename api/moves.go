@@ -9,11 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// fabricLeases is what clients hold of each fabric between requests, and would lose if it moved to another machine.
+// fabricLeases tracks the cursors, transactions and pulled messages that clients would lose if a fabric moved to another machine.
 type fabricLeases struct {
 	service *Service
 	mu      sync.Mutex
-	pulls   map[routing.Fabric][]stream.Holder // some have ended
+	pulls   map[routing.Fabric][]stream.Holder // includes ended pulls until addPull prunes them
 }
 
 func leasesIn(f routing.Fabric) func(lease.Owner) bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Declarations checks, awaits and describes the promises and indexes of a collection where its rows are: in the fabric of a call,
+// Declarations checks, awaits and describes the constraints (promises) and indexes of a collection where its rows are: in the fabric of a call,
 // or in that fabric's regions.
 type Declarations struct{ regions *placed.Definitions }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// PlacedRows reaches the rows of a placed collection for a call in the parent.
+// PlacedRows lets a call in a parent fabric reach the rows of a placed collection, which are stored in that fabric's regions.
 type PlacedRows struct {
 	Name      string
 	Placement *region.Placement

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// place adds a placement, unless it is nil, to the spec of a new collection or stream.
+// place adds a placement (the rule that assigns each row to a region), unless it is nil, to the spec of a new collection or stream.
 func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement, s *Service, c *Call) error {
 	if p == nil {
 		return nil

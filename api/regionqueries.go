@@ -21,7 +21,7 @@ type regionQueries struct {
 	call    *Call
 }
 
-// route returns no route for a query that runs in the call's own scope. A transaction never leaves its scope.
+// route returns no route for a query that runs in the call's own fabric or region, as every query of a transaction does.
 func (q regionQueries) route(ctx context.Context, r query.Request, stay bool) (*scatter.Route, error) {
 	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil {
 		return nil, nil
@@ -85,7 +85,7 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 	}
 }
 
-// prepare makes asked a regional or a final part, if it is one. Only a final part has a Gather.
+// prepare rewrites asked as the subquery of one region, or as the final part that merges the regions' rows. Only the latter has a Gather.
 func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, asked *query.Request) (*scatter.Gather, error) {
 	if r.member != nil {
 		return nil, r.member.Prepare(ctx, asked)
@@ -107,7 +107,7 @@ func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, asked *quer
 	return q.coordinator(r.TTL).Open(ctx, route.Plan, asked)
 }
 
-// maySpeculate reports whether a followed copy can try a query.
+// maySpeculate reports whether a read replica may try a query; see package offload.
 func (q regionQueries) maySpeculate(ctx context.Context, asked query.Request) bool {
 	if !q.needed() {
 		return true
@@ -116,7 +116,7 @@ func (q regionQueries) maySpeculate(ctx context.Context, asked query.Request) bo
 	return route == nil && err == nil
 }
 
-// explain also returns the regions that the query asks, or nil if it runs in a fabric that is none.
+// explain also returns the regions that the query asks, or nil if it involves no region.
 func (q regionQueries) explain(ctx context.Context, asked query.Request, all bool) (_ *query.Explanation, _ []string, err error) {
 	var route *scatter.Route
 	if name := q.call.Fabric.Scope.Region; name != "" {
@@ -133,7 +133,7 @@ func (q regionQueries) explain(ctx context.Context, asked query.Request, all boo
 	return e, nil, err
 }
 
-// answer is the handler of scatter.Method. It makes the call.
+// answer is the handler of scatter.Method. It builds q.call from the caller in the request.
 func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	s := q.service
 	request, bind, err := scatter.DecodeRequest(in.Body)

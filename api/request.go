@@ -229,7 +229,7 @@ func (r *Request) enter() error {
 	if err := r.authenticate(); err != nil {
 		return err
 	}
-	if !op.Fabric { // opening the fabric has checked the others
+	if !op.Fabric { // for operations in a fabric, openFabric has checked revocations
 		if err := (EndUsers{r.service, r.Call}).checkRevocation(); err != nil {
 			return err
 		}

@@ -71,7 +71,7 @@ func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions
 // Tx returns the transaction that the call has joined. It checks no rights.
 func (c *Call) Tx() *fabric.Tx { return c.joined.state.Tx() }
 
-// WantedRegion names the region whose rows the joined transaction was refused, or is empty.
+// WantedRegion names the region whose rows the joined transaction tried to use from the parent fabric, or is empty.
 func (c *Call) WantedRegion() string { return c.joined.wanted }
 
 // CheckWrites makes the checks of a commit on the joined transaction, and commits nothing.

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Scopes takes calls between a fabric and its regions. In a region a caller has the rights and limits of the parent.
+// Scopes moves calls between a parent fabric and its regions (see package regional); each is a scope. The parent's rights and limits apply in all.
 type Scopes struct {
 	service  *Service
 	location string
@@ -52,7 +52,7 @@ func (s *Scopes) Find(c *Call, name string) (regional.Info, error) {
 	return regional.Resolver{Regions: s.list(c)}.Find(name)
 }
 
-// Resolver returns what finds the regions of rows for a call in a parent.
+// Resolver returns the mapping from rows to regions for a call in a parent.
 func (s *Scopes) Resolver(c *Call) regional.Resolver {
 	f := c.Fabric
 	return regional.Resolver{Regions: s.list(c), Location: cmp.Or(c.via, s.location), Placement: func(name string) (*region.Placement, bool) {
@@ -201,7 +201,7 @@ func (s *Scopes) awaitParentFloor(ctx context.Context, parent *Call, others sess
 	if s.service.Routes.Runs(parent.Tenant, parent.FabricName) {
 		return awaitFloor(ctx, s.service, &Call{Tenant: parent.Tenant, FabricName: parent.FabricName, Fabric: parent.Fabric, others: others})
 	}
-	for others.Floor() > parent.Fabric.Watermark() { // a followed copy cannot ask other locations
+	for others.Floor() > parent.Fabric.Watermark() { // a read replica cannot ask other locations
 		if !s.pause(ctx) {
 			return Fail(DeadlineExceeded, "the session has used too many fabrics and regions to say what it has seen of this one; use Selvedge-Consistency: eventual")
 		}

@@ -30,7 +30,7 @@ type Target struct {
 // scopeChoice is how a request was routed.
 type scopeChoice struct {
 	chosen   bool
-	region   string // it exists
+	region   string // the chosen region, once it is known to exist
 	location string // has the cursor or transaction
 	redirect string // the region that a first attempt in the parent has named
 	global   bool   // the request is about one global collection
@@ -281,7 +281,7 @@ func (s scopeRouter) checkCollection() error {
 	return regional.NotInRegion(name, c.Fabric.Scope.Region)
 }
 
-// holdsRegionalRows reports whether a collection of a region is open to requests. Those of the system have definitions.
+// holdsRegionalRows reports whether a collection of a region is open to requests. Its system collections are not: they hold definitions.
 func holdsRegionalRows(coll *fabric.Collection) bool {
 	return coll.Placement != nil || !strings.HasPrefix(coll.Name, "_")
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// This file applies the records of data subjects to reads, and lets requests wait for a move. Package fabric checks the writes.
+// This file refuses or delays reads of a data subject (a person's rows in a region) that is moving, moved or erased. Package fabric checks writes.
 
 const (
 	moveWait   = 5 * time.Second
@@ -70,7 +70,7 @@ func (s scopeRouter) runChecked(verb Verb) error {
 		}
 	}
 	err := verb(r.context(), r)
-	if err != nil && AsError(err).Code == DocumentNotFound { // the subject may have been closed since the check
+	if err != nil && AsError(err).Code == DocumentNotFound { // the subject may have been moved or erased since the check
 		return cmp.Or(s.checkSubject(), err)
 	}
 	return err
@@ -91,7 +91,7 @@ func (s scopeRouter) checkSubject() error {
 	return checkReadKey(c.Fabric.Scope, v, t.Collection, key)
 }
 
-// checkReadKey refuses to read a key of a placed collection outside its region, or while its subject is moving or closed.
+// checkReadKey refuses to read a key of a placed collection outside its region, or while its subject is moving, moved or erased.
 func checkReadKey(scope fabric.Scope, v *fabric.View, collection, key string) error {
 	coll, ok := v.Collection(collection)
 	if !ok || coll.Placement == nil {

@@ -26,7 +26,7 @@ type SubscriptionInfo struct {
 	Worker     bool            // it belongs to a function or pipeline, so no caller can use or change it
 }
 
-// Subscribe is Declare with all members of the declaration.
+// Subscribe is Declare with a whole spec, which replaces the stored one.
 func (s Streams) Subscribe(ctx context.Context, c *Call, streamName, name, from string, spec SubscriptionSpec) (SubscriptionInfo, error) {
 	if spec.Pipeline != "" { // no request can set it: the call deploys that pipeline
 		c.OwnSubscription = name
@@ -163,7 +163,7 @@ func (s Streams) Subscription(ctx context.Context, c *Call, streamName, name str
 	return all[0], nil
 }
 
-// subscriptions describes the subscription named only, or all when only is empty.
+// subscriptions describes all subscriptions of a stream, or just the one whose name is in the parameter only.
 func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only string, maxSessions int) (out []SubscriptionInfo, err error) {
 	v, coll, err := streamFor(c, streamName, policy.Read)
 	if err != nil {

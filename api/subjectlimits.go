@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// SubjectLimits sets and enforces the limits that each end user of a fabric has.
+// SubjectLimits sets and enforces the limits that each end user (subject) of a fabric has.
 type SubjectLimits struct {
 	limiter *ratelimit.Limiter
 	fabrics Fabrics
@@ -71,8 +71,8 @@ func (l SubjectLimits) ticketFabric(c *Call) (_ *fabric.Fabric, name string) {
 	return nil, name
 }
 
-// apply reports whether the caller has limits. Its requests then run on the fabric's machine, which has its account.
-func (l SubjectLimits) apply(ctx context.Context, c *Call) bool {
+// hasLimits reports whether the caller has limits. Its requests then run on the fabric's machine, which has its account.
+func (l SubjectLimits) hasLimits(ctx context.Context, c *Call) bool {
 	_, limits, err := l.find(ctx, c)
 	return err != nil || limits != ratelimit.Limits{}
 }
@@ -87,7 +87,7 @@ func (l SubjectLimits) admit(ctx context.Context, c *Call, use ratelimit.Use) (r
 	return permit, callerLimitError("subject", key.Name, err)
 }
 
-// checkOverdrawn refuses a query that writes while the caller is beyond its streams, because its cursor could not be refused afterwards.
+// checkOverdrawn refuses a query that writes while the caller exceeds its limit of open streams, because its cursor could not be refused afterwards.
 func (l SubjectLimits) checkOverdrawn(c *Call) error {
 	if account, limited := c.work.Budget.(*ratelimit.Account); limited && !c.InFunction {
 		return callerLimitError("subject", c.Identity.Name(), account.CheckStreams())

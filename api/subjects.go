@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Subjects has the verbs that move and erase the data subjects of a region. Package cluster/subject does the work.
+// Subjects has the verbs that move and erase the data subjects of a region: persons, each with all their rows. Package cluster/subject does the work.
 type Subjects struct {
 	Regions Regions
 	Region  string
@@ -48,7 +48,7 @@ func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Va
 	return s.call(ctx, "subject.erase", value.Object().With("subject", value.String(subject)).With("now", value.Bool(now)))
 }
 
-// Erasures returns all closed records of the region.
+// Erasures returns the region's records of subjects that were erased or moved away.
 func (s Subjects) Erasures(ctx context.Context) (list []value.Value, err error) {
 	for after := value.String(""); ; after, _ = list[len(list)-1].Get("record") {
 		page, err := s.call(ctx, "subject.list", after)

@@ -10,8 +10,8 @@ import (
 // maxUnplacedBytes ends a page of unplaced rows.
 const maxUnplacedBytes = 16 << 20
 
-// UnplacedRows are the rows of a placed collection that a concurrent creation without placement has left in the parent. No other
-// verb reads them.
+// UnplacedRows are rows that belong in regions but are stored in the parent fabric, because another location concurrently created
+// their collection without a placement. No other verb reads them.
 type UnplacedRows struct {
 	Service    *Service
 	Call       *Call

@@ -28,7 +28,7 @@ func (s *Service) LimitsOf(tenant string) (TenantLimits, query.Limits) {
 	return s.tenants.LimitsOf(tenant), s.queries.Limits()
 }
 
-// LoadRights sets the rights of a call that no request has begun.
+// LoadRights sets the rights of a call that was made without Service.Do.
 func (s *Service) LoadRights(c *Call) error { return s.entitle(c) }
 
 // CheckLocations refuses unknown and repeated names of locations.

@@ -1,10 +1,13 @@
-// Package apply makes a fabric hold what a definition declares.
+// Package apply changes a fabric to match a definition: the declared collections, roles, functions and other objects of an application.
 //
 // It reads the fabric into a definition (read.go), brings the declared one into the same normal form (normalize.go), and plans the
-// steps between the two (plan.go). Each step calls the verb that a single request would. All steps first run on an empty copy of
+// steps between the two (plan.go). Each step calls the same API method (verb) as a client's request. All steps first run on an empty copy of
 // the fabric in memory (rehearsal.go), so the checks of the verbs apply before anything changes.
 //
 // No plan is stored. Every request plans again from what the fabric holds, which also finishes an interrupted apply.
+//
+// Promises are the constraints of a collection, such as unique keys and references. A placed collection or stream stores its rows in
+// regions, which are subsets of the fabric's locations. A local one is not replicated.
 package apply
 
 import (
@@ -31,7 +34,7 @@ type Application struct {
 	budget time.Duration
 }
 
-// readOperations show what the replies of this package show. A role that denies one must not be bypassed.
+// readOperations reveal the same objects as a diff or pull, so a role that denies one of them also denies the verbs of this package.
 var readOperations = []string{"listCollections", "getCollectionProperties", "listIndexes", "listGraphs", "listStreams", "listSubscriptions", "listRoles", "showRole",
 	"listWorkers", "getWorker", "listDeployments", "getDeployment", "listPipelines", "getPipeline", "listSecrets", "listIssuers", "getSubjectLimits", "getSite", "listRegions"}
 
@@ -72,8 +75,8 @@ type Difference struct {
 	Unmanaged []definition.Object  `json:"unmanaged"`
 	// Adopted lists the declared objects that exist, and that no apply has declared yet.
 	Adopted []definition.Object `json:"adopted,omitempty"`
-	// UpToDate is the version of the definition, if a delegated fabric certainly holds it. The client then skips the apply,
-	// which would move the fabric to the owner and end its connections.
+	// UpToDate is the version of the definition, if the fabric runs on a follower machine and already matches. The client then skips the apply,
+	// which would move the fabric to the location's owner machine and end its connections.
 	UpToDate string `json:"upToDate,omitempty"`
 }
 
@@ -101,7 +104,7 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	if r.Token != "" && p.stored.Version == p.version { // the first request has checked it
 		return p, nil
 	}
-	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the copy has no older location
+	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // a rehearsal misses old versions
 		if err := f.Require(ctx, feature.Regions); err != nil {
 			return nil, api.AsError(err)
 		}
@@ -129,7 +132,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	}
 	p := livePlan(a.live, have, want, &stored)
 	p.secrets, p.version = r.Secrets, digest(encode(want.Definition))[:12]
-	p.partialView = (r.Token == "" || stored.Version != p.version) && a.live.hasLinkDown(ctx) // a continued apply must not distrust what it has created
+	p.partialView = (r.Token == "" || stored.Version != p.version) && a.live.hasLinkDown(ctx) // later requests count new collections as empty
 	p.newlyPlaced = setOf(without(names(want.placements()), names(have.placements())))
 	if r.Token != "" && stored.Version == p.version {
 		p.newlyPlaced = setOf(stored.NewlyPlaced)
@@ -186,7 +189,7 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 		err = t.call.Fabric.Require(ctx, feature.Regions)
 	}
 	if err == nil && r.Token == "" && (p.migrates || len(p.seeds) > 0) && p.steps[0].phase < phaseData {
-		err = t.migrations().Synchronize(ctx) // or a cut would stop the apply after it has loosened schemas and promises
+		err = t.migrations().Synchronize(ctx) // or a network partition would stop the apply after it has loosened schemas and promises
 	}
 	if err == nil && len(p.steps) > 0 { // the next apply must know about every object that this one may create
 		err = p.store(ctx, lock, p.managed)

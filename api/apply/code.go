@@ -177,7 +177,7 @@ func (p *plan) planPipelines() {
 
 const allStateLost = "its backlog, windows and totals are lost"
 
-// lostState says what a pipeline loses with a new program. The deployment reports the errors that it passes over.
+// lostState says what a pipeline loses with a new program. It ignores errors, because the deployment reports them later.
 func lostState(f *fabric.Fabric, name, text string) string {
 	previous, err := pipelinerunner.Find(f, name)
 	if err != nil || previous == nil {

@@ -86,8 +86,8 @@ func (p *plan) createCollection(name string, created map[string]bool) {
 	p.setProperties(phaseTighten, name, first, want)
 }
 
-// alterCollection plans up to three steps: what migrations may need, what they may be needed for, and the end of events, which
-// waits for the removal of their consumers.
+// alterCollection plans up to three steps: loosen constraints before the migrations, tighten them afterwards, and turn off change events
+// once their consumers are removed.
 func (p *plan) alterCollection(name string, have, want definition.Collection) {
 	have.Indexes, want.Indexes = nil, nil
 	if same(have, want) {
@@ -180,7 +180,7 @@ func (p *plan) checkDocuments(ctx context.Context, name string, next schema.Prom
 		if has(p.have.Collections, r.Collection) || !p.target.holdsData(name) {
 			continue
 		}
-		// The parent will be new and empty, which CheckDeclaration cannot see.
+		// The referenced collection will be new and empty, which CheckDeclaration cannot see.
 		path, _ := value.ParsePath(r.Field) // it is in normal form
 		if err := eachDocument(ctx, f, name, func(key string, doc value.Value) error {
 			if v, _ := doc.At(path); !v.IsNull() {

@@ -122,7 +122,7 @@ func (r *rehearsal) checkSeed(ctx context.Context) error {
 			seeded[name+"/"+key.Str()] = true
 		}
 	}
-	// The copy has neither the parents of the documents nor the locations of their homes.
+	// Drop references and strong consistency, because the copy has neither the referenced documents nor the other locations.
 	detach := api.PropertiesChange{Promises: api.PromisesRequest{Strong: new(value.Null()), Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
 	options := api.DefaultWriteOptions()
 	for _, name := range names(p.seeds) {

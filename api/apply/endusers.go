@@ -35,10 +35,11 @@ func (p *plan) planRoles() {
 	for _, name := range names(p.want.Roles) {
 		have, want := p.have.Roles[name], p.want.Roles[name]
 		restricted := have
-		if !coversAllCollections(have) { // if it gets that right, it must not gain the removed ones
+		if !coversAllCollections(have) { // a new right to all collections must exclude those that are being removed
 			restricted = definition.Role{Collections: removed}
 		}
-		stages := []definition.Role{have, closing(have, want, isNew), closing(want, restricted, isRemoved), closing(want, restricted, isLeftElsewhere)}
+		stages := []definition.Role{have, denyCollections(have, want, isNew),
+			denyCollections(want, restricted, isRemoved), denyCollections(want, restricted, isLeftElsewhere)}
 		for i, in := range []phase{phaseStructure, phaseRoles, phaseFinalRoles} {
 			if in == phaseRoles && !has(p.have.Roles, name) {
 				set(in, definition.Create, name, stages[i+1], nil)
@@ -60,9 +61,9 @@ func coversAllCollections(r definition.Role) bool {
 	return !r.Fabric.IsNull() || has(r.Collections, "*")
 }
 
-// closing returns a role without access to the selected collections that only the other role names. A right to all collections would
+// denyCollections returns a role without access to the selected collections that only the other role names. A right to all collections would
 // otherwise expose a new one until its restriction is stored, and a removed one until it is gone.
-func closing(role, other definition.Role, selected func(collection string) bool) definition.Role {
+func denyCollections(role, other definition.Role, selected func(collection string) bool) definition.Role {
 	named := func(r definition.Role) []string {
 		return slices.Concat(names(r.Collections), names(r.Fields), names(r.Rows))
 	}
@@ -109,7 +110,7 @@ func (p *plan) planIssuers() {
 	}
 }
 
-// planSite plans the limits of end users and the static files. Their verbs remove them when they get none.
+// planSite plans the limits of end users and the static files. A removal is a Put of the empty value.
 func (p *plan) planSite() {
 	have, want := p.have, p.want
 	for _, s := range append(puts(p, kindLimits, "subjectLimits", have.limits(), want.limits()), removals(p, kindLimits, "subjectLimits", have.limits(), want.limits())...) {

@@ -45,7 +45,7 @@ func (p *plan) planGraphs() {
 	for _, s := range removals(p, kindGraph, "graphs", p.have.Graphs, p.want.Graphs) {
 		s.does(phaseRemoveDerived, "dropGraph", func(ctx context.Context, t *target) error { return t.service.DropGraph(ctx, t.call, s.Name, false) })
 		if conflictingGraph(p.have.Graphs[s.Name], p.want.Graphs) != "" {
-			s.phase = phaseMakeWay
+			s.phase = phaseRemoveConflicts
 		}
 	}
 	final := remaining(p, kindGraph, p.have.Graphs, p.want.Graphs)

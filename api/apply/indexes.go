@@ -91,7 +91,7 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 				return errorOf(t.service.DropIndex(ctx, t.call, collection, x.Name))
 			})
 			if constrains(x) || declaredNames[x.Name] {
-				s.phase = phaseMakeWay
+				s.phase = phaseRemoveConflicts
 			}
 			if x.Unique {
 				s.Destructive = "it withdraws a unique key"

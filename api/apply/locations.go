@@ -84,14 +84,14 @@ func livePlan(t *target, have, want *contents, stored *record) *plan {
 
 // mayLoseData reports whether a collection or stream may have contents at any location.
 func (p *plan) mayLoseData(kind, name string) bool {
-	if p.newlyPlaced[ownerOf(name)] { // holdsData takes every placed collection for filled
+	if p.newlyPlaced[ownerOf(name)] { // holdsData assumes that every placed collection has rows
 		return false
 	}
 	return p.target.holdsData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 
-// rolesPositionName stores the vector of the system fabric after the last change of a role or region. They are replicated apart from
-// the lock, so its next holder could otherwise compare a definition with outdated ones.
+// rolesPositionName is the key for the system fabric's version vector after the last change of a role or region. Those replicate apart from
+// the apply lock, so the next lock holder waits for this vector before it compares a definition with them.
 const rolesPositionName = "roles"
 
 func (t *target) storeRolesPosition(ctx context.Context, lock *applylock.Lock) error {
@@ -125,7 +125,7 @@ func (t *target) awaitRoles(ctx context.Context) error {
 	return nil
 }
 
-// catchUpOnDelegate reports whether this machine is a delegate that has the earlier writes of all locations.
+// catchUpOnDelegate reports whether this machine is a follower that runs the fabric (its delegate), and has caught up with all locations.
 func (t *target) catchUpOnDelegate(ctx context.Context) bool {
 	if routes := t.service.Routes; routes == nil || !routes.Follower() || t.hasLinkDown(ctx) {
 		return false
@@ -151,7 +151,7 @@ func (t *target) pin(ctx context.Context) (unpin func(), err error) {
 	}
 	c := t.call
 	c.Work().Wait(ctx, func() { unpin = t.service.PinFabric(c.Tenant, c.FabricName) })
-	f, err := t.service.Planet().Fabric(c.Tenant, c.FabricName) // a recall opens it again
+	f, err := t.service.Planet().Fabric(c.Tenant, c.FabricName) // taking the fabric back from a follower reopens it
 	if err != nil {
 		unpin()
 		return nil, api.AsError(err)

@@ -40,7 +40,7 @@ func placementDetails(p *definition.Placement) []string {
 	return []string{"placement: " + string(encode(p))}
 }
 
-// placements returns those of the placed collections and streams by name.
+// placements returns the placements of the placed collections and streams by name.
 func (c *contents) placements() map[string]*definition.Placement {
 	out := map[string]*definition.Placement{}
 	for name, coll := range c.Collections {

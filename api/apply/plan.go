@@ -14,8 +14,8 @@ import (
 type phase int
 
 const (
-	phaseRegions phase = iota
-	phaseMakeWay       // removes what could conflict with new objects or with migrations
+	phaseRegions         phase = iota
+	phaseRemoveConflicts       // removes what could conflict with new objects or with migrations
 	phaseLoosen
 	phaseCollections
 	phaseStreams
@@ -36,7 +36,7 @@ const (
 	phaseRemoveIndexes
 	phaseRemoveData
 	phaseRemoveRegions
-	phaseFinalRoles // drops the entries that kept removed collections closed
+	phaseFinalRoles // drops the entries that denied access to collections until their removal
 )
 
 // step is a change with the means to make it.
@@ -44,7 +44,7 @@ type step struct {
 	definition.Change
 	path      []string // of the declaration
 	phase     phase
-	operation string // that run stands for; empty if run calls target.do itself
+	operation string // the id under which run is authorised and audited; empty if run calls target.do itself
 	run       func(context.Context, *target) error
 	// liveOnly keeps a rehearsal from calling run, because the plan has checked the step in another way.
 	liveOnly bool
@@ -56,7 +56,7 @@ func (s *step) does(in phase, operation string, run func(context.Context, *targe
 	s.phase, s.operation, s.run = in, operation, run
 }
 
-// plan is the way from what a fabric holds to what a definition declares.
+// plan has the steps that turn the current contents of a fabric (have) into the declared ones (want).
 type plan struct {
 	target     *target
 	have, want *contents
@@ -140,8 +140,8 @@ func removals[T any](p *plan, kind, section string, have, want map[string]T) (ou
 	return out
 }
 
-// obsolete reports whether an undeclared object is to be removed. Otherwise it lists the object as unmanaged, unless another one
-// accounts for it.
+// obsolete reports whether an undeclared object is to be removed. Otherwise it lists the object as unmanaged, unless it exists only
+// for another object, as the output of a pipeline does.
 func (p *plan) obsolete(o definition.Object) bool {
 	switch {
 	case o.Kind == kindStream && isEvents(o.Name): // it goes with the option of its collection

@@ -27,7 +27,7 @@ func (d *scratchRegions) reset(list []regional.Info) {
 	d.list = list
 }
 
-// admitAll sets regions that refuse nothing in the contents, even if a region was dropped or closed after an object was created.
+// admitAll installs permissive regions, so that every object of c can be copied even if its region has since been dropped or restricted.
 func (d *scratchRegions) admitAll(c *contents) {
 	all := names(c.Regions)
 	for _, p := range c.placements() {

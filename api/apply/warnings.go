@@ -55,7 +55,7 @@ var (
 		minProperties maxProperties $ref $id id $schema $comment title description default examples`))
 )
 
-// warnAboutKeywords finds misspelt keywords. They are no problems, because JSON Schema allows unknown ones and a pull must apply.
+// warnAboutKeywords finds misspelt keywords. It only warns, because JSON Schema allows unknown ones and the result of Pull must stay valid.
 func (s *step) warnAboutKeywords(schema value.Value) {
 	for _, item := range schema.Items() {
 		s.warnAboutKeywords(item)

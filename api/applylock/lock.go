@@ -62,7 +62,7 @@ type Lock struct {
 
 	mu         sync.Mutex    // held during each write of the record, so that a renewal conflicts with none
 	ended      bool          // Keep or Finish has decided what happens to the lock
-	lastCommit time.Duration // how long it took, which counts against the lease that it wrote
+	lastCommit time.Duration // the duration of the last commit, which has used up part of the lease
 }
 
 // Acquire takes the lock, or continues with the token of an earlier request, and renews it until Close. The returned context ends if

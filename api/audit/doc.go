@@ -4,16 +4,16 @@
 // # Shapes
 //
 // An entry is a document of the collection _audit in the fabric _system of the tenant that it is about; when there is no such
-// tenant here, in that of the planet's own tenant. Its key begins with its time, so that entries from all locations sort
+// tenant here, in that of the operator's tenant. Its key begins with its time, so that entries from all locations sort
 // chronologically:
 //
 //	_key        TIME-LOCATION-START-NUMBER; TIME is Unix milliseconds in 13 digits
 //	time        as in ISO 8601, in UTC
-//	location    where it was asked for
+//	location    the location that received the request
 //	operation   its id in package operation, or connectByMQTT
 //	outcome     done, refused (401, 403) or failed; status is the HTTP status
-//	tenant, user, key, ticket                  who; ticket is true when it was one
-//	of, fabric, collection, name               what it was about; of is the tenant when that is another than the caller's
+//	tenant, user, key, ticket                  the caller; ticket is true if the credential was a ticket
+//	of, fabric, collection, name               the target; of is its tenant, unless that is the caller's
 //	address     of the caller
 //	count, last only when it happened several times within a minute: how often, and when last
 //	expireAt    Unix seconds

@@ -136,7 +136,7 @@ type certificate struct {
 	signedIn  time.Time
 	authority *Authority
 	holder    access.CertificateHolder
-	checked   atomic.Pointer[trust] // the files that have accepted it, so that a message costs no signature check
+	checked   atomic.Pointer[trust] // the CA files that it was last verified against, so that a message costs no signature check
 }
 
 func (c *certificate) identify(a *access.Access) (access.Identity, error) {

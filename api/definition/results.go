@@ -21,7 +21,7 @@ type Change struct {
 	Action string `json:"action"`
 	Object
 	Details     []string `json:"details"`
-	Destructive string   `json:"destructive,omitempty"` // which data it loses, or which promise it withdraws
+	Destructive string   `json:"destructive,omitempty"` // which data it loses, or which constraint it removes
 }
 
 func (c Change) String() string { return c.Action + " " + c.Kind + " " + c.Name }

@@ -1,6 +1,6 @@
 // Package derived restricts the rights of a caller to the data that the database derives from other data.
 //
-// A derived stream holds copies that the database makes of other data: dead letters, faults, queued requests, logs. Its sources are options of the
+// A derived stream holds copies that the database makes of other data: dead letters, failures, queued requests, logs. Its sources are options of the
 // stream (stream.Sources), and a caller may read it only if the caller sees all of each source. The rule is part of the caller's rights, so it holds on
 // every read path.
 package derived

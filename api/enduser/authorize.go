@@ -31,7 +31,8 @@ func (r *Registry) requireAdmin(id *access.Identity) error {
 	return r.requireChecked(id)
 }
 
-// requireChecked refuses a ticket that may be revoked. Roles and settings are outside the fabric, so they could be changed without it.
+// requireChecked refuses a ticket whose revocation cannot be checked, because this location has no copy of its fabric. Roles and settings
+// are stored outside the fabric, so a revoked ticket could otherwise change them here.
 func (r *Registry) requireChecked(id *access.Identity) error {
 	if err := r.Check(id, "", nil); !errors.Is(err, ErrNotHere) {
 		return err

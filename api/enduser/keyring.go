@@ -73,7 +73,7 @@ func (k *keyRing) adopt(s storedKeys) {
 	}
 }
 
-// install needs the lock.
+// install makes keys the current ones. The caller holds k.mu.
 func (k *keyRing) install(keys *issuer.Keys, fetched int64) {
 	k.fetched = fetched
 	if old := k.keys.Load(); old == nil || old.Text != keys.Text {

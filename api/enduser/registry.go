@@ -1,5 +1,6 @@
 // Package enduser authenticates the people who use an application and have no user record: by the tokens of the issuers that a fabric
-// trusts, or by tickets that its functions issue. It also revokes tickets and tokens by subject.
+// trusts, or by tickets that its functions issue. A ticket is a short-lived signed credential, and a subject is the name of an end user.
+// The package also revokes tickets and tokens by subject.
 //
 // # Stored documents
 //
@@ -83,7 +84,7 @@ func unauthorized(format string, args ...any) error {
 		WithHelp("Sign in to the application again. If a new token fails too, compare its claims with `selvedge issuer list`.")
 }
 
-// state caches what one open fabric says of end users.
+// state caches the issuers of one open fabric, and detects changes of issuers and revocations.
 type state struct {
 	changes atomic.Uint64 // counts the groups of commits that have changed an issuer or a revocation
 	current atomic.Pointer[snapshot]
@@ -94,7 +95,7 @@ type state struct {
 type snapshot struct {
 	number  uint64 // unique among all fabrics
 	changes uint64
-	schema  weak.Pointer[schema.Schema] // a followed fabric notifies before it shows a new collection
+	schema  weak.Pointer[schema.Schema] // a read replica calls observers before a new collection is visible
 	issuers []*trustedIssuer
 }
 

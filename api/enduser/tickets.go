@@ -33,7 +33,7 @@ type origin struct {
 	Fabric   string `json:"fabric,omitempty"` // see fabricID
 	Issuer   string `json:"issuer,omitempty"`
 	Revision string `json:"revision,omitempty"`
-	// After has the subjects of the credential and of those that it derives from. A revocation after the time of one ends it.
+	// After has a time for the subject of the credential and of each ancestor. A later revocation of any of them invalidates the credential.
 	After map[string]int64 `json:"after,omitempty"`
 }
 
@@ -49,7 +49,7 @@ type ticketKey struct{ tenant, scope, origin string }
 type ticket struct {
 	origin     origin
 	fabricName string
-	passed     atomic.Uint64 // the number of a snapshot; a pointer would keep old ones in memory
+	passed     atomic.Uint64 // the number of the last snapshot that accepted the ticket; a pointer would keep old ones in memory
 }
 
 func (r *Registry) decode(id *access.Identity) (*ticket, error) {

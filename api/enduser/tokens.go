@@ -26,7 +26,7 @@ type Credential struct {
 	Tenant, Fabric, Token string
 	// Device is set for MQTT. Its gateway checks the expiry itself, because it publishes a will after that.
 	Device bool
-	// Followed refuses a token with a new key instead of fetching that, because only the machine that runs the fabric can store it.
+	// Followed is set on a machine with a read-only copy of the fabric. It cannot store fetched keys, so it refuses a token with an unknown key.
 	Followed bool
 }
 

@@ -12,8 +12,8 @@ import (
 // digestSeparator precedes the digest of memberships in a token. The tokens of a fabric do not contain it.
 const digestSeparator = "~"
 
-// Memberships ties a feed and its tokens to the memberships of its reader. When they change, documents enter and leave the reader's view
-// without being written, which a feed cannot report.
+// Memberships ties a feed and its tokens to its reader's memberships: lists for row rules, such as the reader's teams. When they change,
+// documents enter and leave the reader's view without being written, which a feed cannot report.
 type Memberships struct {
 	rights     *policy.Rights
 	collection string // empty for the whole fabric

@@ -184,7 +184,7 @@ func (f *Forwarder) isInstalled() bool {
 	}
 }
 
-// covers is Await without the wait. Unlike a comparison of vectors, it ignores entries that were lost with an evicted location.
+// covers reports whether the local copy has applied v. Unlike a comparison of vectors, it ignores entries that were lost with an evicted location.
 func (f *Forwarder) covers(v clock.Vector) bool {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()

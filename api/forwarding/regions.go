@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// The methods of the directory.
+// The RPC methods that Regions registers with regional.Directory.
 const (
 	requestMethod = "request" // runs a Request
 	locateMethod  = "locate"  // returns the name of the member that answers

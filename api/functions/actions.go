@@ -24,7 +24,7 @@ func checkAction(d *DeployRequest) error {
 	return nil
 }
 
-// id returns the property id of the call.
+// id returns the value that the code reads as its property "id". Retries of a call get the same one if they have a repeatKey.
 func (h *functionHost) id() string {
 	if h.repeatKey == "" {
 		random := h.service.Compute.Rand

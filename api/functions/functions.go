@@ -1,6 +1,9 @@
-// Package functions has the verbs of functions and their secrets, and the host that answers what their code asks of the database.
+// Package functions has the operations (verbs) on stored functions and their secrets, and the host that serves the database calls of their code.
 // Transactions in JavaScript and migrations use the same host. It calls the verbs of package api, so code meets the same rights and limits
 // as a client. RunnerEnv gives the same access to the runners of triggers, pipelines and exports.
+//
+// A call of a function is one transaction. An action is a function that instead runs several, and can wait for other services between them.
+// A trial is a dry run. A fault is the record of a message that a function could not handle.
 package functions
 
 import (

@@ -166,7 +166,7 @@ func (t *migrationTx) Call(cursor string) (string, error) {
 	return string(r.Value), cmp.Or(t.conflict, t.wrongScope, err) // the code may have caught them
 }
 
-// Ask remembers the use of a placed collection, so that a migration cannot skip its rows and count as done.
+// Ask remembers an attempt to use a placed collection (one stored in regions), so that a migration cannot skip its rows and count as done.
 func (t *migrationTx) Ask(method string, arguments []byte) []byte {
 	answer := t.answer(method, arguments)
 	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed {

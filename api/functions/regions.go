@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkScope refuses a method that reaches beyond the scope of the call, and notes the first data subject that the call names.
+// checkScope refuses a method that reaches beyond the region or parent fabric in which the call runs. It also records the first data subject
+// (the person to whom regional rows belong) whose key the call names.
 func (h *functionHost) checkScope(method string, args []value.Value) error {
 	f := h.call.Fabric
 	if f.Scope.Region == "" && method != "publish" {
@@ -47,7 +48,7 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	return err
 }
 
-// noteSubject files the call's later requests, timers and exports under the data subject of a key, unless it has one.
+// noteSubject files the call's later requests, timers and exports under the data subject of a key, unless the call already has a subject.
 func (h *functionHost) noteSubject(key string) {
 	if here := h.call.Fabric.Scope.Region; here != "" && h.subject == "" {
 		h.subject = scope.Subject(here, key)

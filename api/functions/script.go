@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// scriptModule is appended to the action of a Script.
+// scriptModule is appended to Script.Action.
 //
 //go:embed script.js
 var scriptModule string

@@ -9,7 +9,7 @@ import (
 
 // An id is a number. In a region it is NUMBER.REGION.LOCATION, so that any location or machine can route it without state.
 
-// Place returns the region and the location that an id names. Both are empty for an id of a fabric that is no region.
+// Place returns the region and the location that an id names. Both are empty for an id that was issued outside any region.
 func Place(id string) (region, location string) {
 	_, place, _ := strings.Cut(id, ".")
 	if region, location, _ = strings.Cut(place, "."); location == "" {

@@ -26,7 +26,7 @@ const itemBytes = 96
 // Collection is what decides whether a collection can hold memberships.
 type Collection struct {
 	Indexes []fabric.IndexSpec
-	// Unsuitable is for streams and time series, and for placed and local collections and materialized queries, whose changes do not reach other
+	// Unsuitable is for streams and time series, and for regional and local collections and materialized queries, whose changes do not reach other
 	// locations in order with the data.
 	Unsuitable bool
 }
@@ -90,7 +90,7 @@ func prefixOf(m *policy.Membership, x *fabric.IndexSpec) (prefix []value.Value) 
 type result struct {
 	resolved *policy.Resolved
 	schema   *schema.Schema
-	expires  int64 // when the first of the documents does, in Unix milliseconds
+	expires  int64 // the earliest expiry among the documents, in Unix milliseconds
 	bytes    int
 	err      error
 }

@@ -1,11 +1,12 @@
 // Package membership looks up the memberships that roles declare, caches them, and signals their changes.
+// A membership is a list that a row rule uses and that comes from a collection, such as the teams of the caller.
 //
 // # Guarantees
 //
 //   - Rights.Current of bound rights is never older than a view of the fabric that was opened before it.
 //   - A membership without its collection or a ready index has no value, so the rules that use it allow nothing.
 //   - A commit invalidates only the callers whose documents it changes. A change of the schema invalidates all callers, and so does a
-//     change of the collection in a followed fabric, whose changelog has no contents.
+//     change of the collection in a machine's read-only copy of a fabric, whose changelog has no contents.
 //   - A fabric whose callers have no memberships pays nothing. The package runs no background work.
 package membership
 

@@ -25,7 +25,7 @@ func (t *Tenant) charge(b Budget, work time.Duration) time.Duration {
 }
 
 // Turn returns the turn for a query of the request, or nil if it is not metered. With throttle, the query slows down to the rate of the
-// budget once that is used up. A part is never slowed down, because other callers may share its result.
+// budget once that is used up. A part (see BeginPart) is never slowed down, because other callers may share its result.
 func (w *Work) Turn(throttle bool) rows.Turn {
 	switch {
 	case w.Tenant == nil:

@@ -4,11 +4,12 @@
 //
 // Counting a request allocates nothing and takes less than 100 ns. A tenant that is idle and has nothing open is forgotten. While only one
 // tenant is active, or the processor is not busy, no request waits. Otherwise requests take turns, and the tenant that has used least goes
-// first: see scheduler.
+// first. A turn is a request's permission to use a core: see scheduler.
 //
 // # Several machines
 //
-// The owner's counters include the followers'. A follower sends Meter.Report to Follower.Exchange, and passes the answer to Meter.Apply.
+// One machine owns the location, and its counters include those of the others, the followers.
+// A follower sends Meter.Report to Follower.Exchange, and passes the answer to Meter.Apply.
 // Between two exchanges each machine can admit all that is left of a limit.
 //
 // # Limits

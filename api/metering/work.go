@@ -175,7 +175,7 @@ func (w *Work) GiveWay(ctx context.Context) {
 	}
 }
 
-// GiveWay is Work.GiveWay for work that began at since. It returns the since of the next call.
+// GiveWay is Work.GiveWay for work that began at since. It returns the time to pass as since in the next call.
 func (t *Tenant) GiveWay(ctx context.Context, since time.Duration) time.Duration {
 	next, _ := t.giveWay(ctx, nil, since)
 	return next

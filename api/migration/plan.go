@@ -3,7 +3,7 @@
 // # Guarantees
 //
 //   - The writes of a batch commit together with its checkpoint and with a check of the lock (package applylock). Each batch
-//     therefore takes effect once on the planet, and a failed one not at all.
+//     therefore takes effect once across all locations, and a failed one not at all.
 //   - A migration begins only when every location has this location's definitions, and this location has all their earlier writes.
 //   - Each seed key is inserted at most once in the life of its collection.
 //

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Database runs batches with the checks and limits of a request. Package api implements it.
+// Database runs batches with the checks and limits of a request. Package api/functions implements it.
 type Database interface {
 	// Transact runs do in a transaction, and again after a conflict.
 	Transact(ctx context.Context, do func(Tx) error) error
@@ -105,7 +105,7 @@ func (m *Migration) canShrink(err error) bool {
 	return paged
 }
 
-// GlobalOnly ends the refusal of a migration that uses a placed collection or stream.
+// GlobalOnly is the end of the error message for a migration that uses a collection or stream that is stored in regions.
 const GlobalOnly = "a migration reaches only global data: after the apply, run a query or a function in each region instead"
 
 // batchError names the migration and the batch in an error. A transient error keeps its code.

@@ -171,7 +171,7 @@ func seedBatches(fab *fabric.Fabric, pending []*seedDocument) (batches [][]*seed
 	return batches
 }
 
-// references returns the ids of the documents that the promises of its collection require.
+// references returns the ids of the documents that d refers to through foreign keys.
 func (d *seedDocument) references(fab *fabric.Fabric) (ids []string) {
 	coll, ok := fab.Collection(d.collection)
 	if !ok {

@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// erasedKeys reports whether a message key belongs to an erased data subject. It is nil outside regions.
+// erasedKeys reports whether a message key belongs to a data subject (a person) whose data was erased. It is nil outside regions.
 //
-// A sweep rewrites the records of all sessions. A connected session still has the subject in memory, so its writes leave it out too.
+// An erasure rewrites the records of all sessions. A connected session still has the subject in memory, so its writes leave it out too.
 type erasedKeys func(key string) bool
 
 func erasedIn(f *fabric.Fabric) erasedKeys {

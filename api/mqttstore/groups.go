@@ -37,8 +37,8 @@ type GroupRequest struct {
 	Group, Filter string
 	Window        int
 	Create        bool   // the subscription of the group is created if it does not exist
-	Since         int64  // where it then begins, in Unix milliseconds; 0 for the end of the stream
-	Like          string // it is then global if the subscription of the same group in the stream with this name is
+	Since         int64  // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
+	Like          string // a stream name; a new subscription is global if the group's subscription in that stream is global
 }
 
 // groupName names the subscription of a group. The name is that of the group, so that consumers over HTTP can join. If the filter covers only a

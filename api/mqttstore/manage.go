@@ -82,7 +82,7 @@ func (s *Store) Count(streamName string) (count int, err error) {
 	return count, err
 }
 
-// List describes the session of a stream that is named only, or up to limit sessions when only is empty.
+// List describes up to limit sessions of a stream, or just the one whose name is in the parameter only.
 func (s *Store) List(ctx context.Context, streamName, only string, limit int) (out []api.SubscriptionInfo, err error) {
 	in, ok := s.Stream(streamName)
 	if !ok {
@@ -182,8 +182,8 @@ func (p *Progress) unfinished(in *Stream) (count int64) {
 	return count
 }
 
-// whileAbsent changes a session of a stream, and fails if its client is connected. A client that connects during the change waits.
-func (s *Store) whileAbsent(ctx context.Context, streamName, name string, change func(*Session, *Stream) error) error {
+// whileDisconnected changes a session of a stream, and fails if its client is connected. A client that connects during the change waits.
+func (s *Store) whileDisconnected(ctx context.Context, streamName, name string, change func(*Session, *Stream) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (s *Store) whileAbsent(ctx context.Context, streamName, name string, change
 // Remove ends the filters that a session has for a stream, and the session with its last filter. The caller's right is to this stream only, so
 // a filter that belongs to another stream stays. It holds no messages of this one until its client returns.
 func (s *Store) Remove(ctx context.Context, streamName, name string) error {
-	return s.whileAbsent(ctx, streamName, name, func(n *Session, in *Stream) error {
+	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
 		next, p := n.head, &n.Progress
 		next.Subscriptions = slices.DeleteFunc(slices.Clone(next.Subscriptions), func(sub Subscription) bool {
 			covered := s.Covered(sub.Filter) // for a plain first level, the last one has the filter's topics
@@ -250,7 +250,7 @@ func (p *Progress) forget(streamID string) {
 
 // Move sets the position of a session in a stream. to is a position as for api.Streams.Read.
 func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
-	return s.whileAbsent(ctx, streamName, name, func(n *Session, in *Stream) error {
+	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
 		v, coll, err := in.log.Open()
 		if err != nil {
 			return stream.Translate(err)

@@ -15,7 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
-// A session has a state table for each stream of which it has parked messages, and one record that lists these tables.
+// A session has a state table for each stream of which it has parked (delayed) messages, and one record that lists these tables.
+// A state table is an ordered key-value table, and a cell is one of its entries.
 //
 //	cell   = due u64 | stamp | index u32 -> the copy of a message
 //	record = version | (stream | messages | bytes | key of the first cell)...

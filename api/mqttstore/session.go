@@ -80,7 +80,7 @@ func (s *Store) Open(c *api.Call, client string, clean bool, expiry uint32) (*Se
 	return n, err
 }
 
-// connect keeps the sweep away from a session. The store has no goroutine, so connections also do its upkeep. A failure of that
+// connect keeps the sweep away from a session. The store has no goroutine, so connections also run the migration and the sweep. A failed migration
 // refuses only a client that needs a stored session, which may be one that is not converted yet.
 func (s *Store) connect(name string, stored bool) error {
 	s.lock <- struct{}{}

@@ -4,9 +4,9 @@
 // # Guarantees
 //
 //   - A method that stores returns when its write is durable. Concurrent writes of sessions share transactions.
-//   - An absent session takes no memory, and only the verbs of subscriptions visit it before it expires.
-//   - A session holds the messages that it has not received, as the position of a subscription does.
-//   - Sessions stay at one location, and no method of a Session waits for another one.
+//   - A disconnected session takes no memory, and only the operations on subscriptions (manage.go) read it before it expires.
+//   - A session keeps retention from deleting the messages that it has not received (a hold), as the position of a subscription does.
+//   - Sessions stay at one location, and no method of a Session waits for another location.
 //
 // # Records
 //
@@ -130,7 +130,7 @@ func (w *write) put(key string, data []byte) {
 	w.records = append(w.records, Record{Key: key, Data: data})
 }
 
-// mark stores a record whose key says everything.
+// mark stores a record with an empty value.
 func (w *write) mark(key string)   { w.put(key, []byte{}) }
 func (w *write) remove(key string) { w.put(key, nil) }
 
@@ -148,7 +148,7 @@ func (s *Store) commit(w *write) error {
 	if len(w.records)+len(w.cells) == 0 {
 		return nil
 	}
-	if len(w.cells) > 0 && len(w.counts) == 0 { // cells fail if their stream was just dropped, which must not fail other sessions
+	if len(w.cells) > 0 && len(w.counts) == 0 { // writes of parked messages fail if their stream was just dropped, which must not fail other sessions
 		return s.commitAll([]*write{w})
 	}
 	size := 0

@@ -331,7 +331,7 @@ func (s *Stream) retainedMessage(stored *retained.Message) Message {
 	return m
 }
 
-// Retained returns a page of the retained messages whose keys begin with a prefix. next is the after of the following page, and empty after the
+// Retained returns a page of the retained messages whose keys begin with a prefix. Pass next as after for the following page; it is empty after the
 // last. A topic can have a retained message in its own stream and in api.TopicsStream; only the newer one is returned.
 func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Message, next string, err error) {
 	v, in, err := s.log.Open()

@@ -61,7 +61,7 @@ func (s *Store) sweep() error {
 	return nil
 }
 
-// due lists the absent sessions whose expiry records are due, and the time up to which it has read the records.
+// due lists the disconnected sessions whose expiry records are due, and the time up to which it has read the records.
 func (s *Store) due(now int64) (names []string, reached int64, err error) {
 	v := s.fabric.View()
 	defer closeView(v)

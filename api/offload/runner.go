@@ -1,4 +1,4 @@
-// Package offload runs short read-only queries on the followed copy of a fabric that another machine of the location runs.
+// Package offload runs short read-only queries on this machine's read replica (the followed copy) of a fabric that another machine of the location runs.
 //
 // Such a run is speculative. It has no effect, so after any error the caller forwards the request to the fabric's machine.
 package offload

@@ -5,7 +5,8 @@ type Machine uint8
 
 // The machines.
 const (
-	// OnOwner is the default without Data. The owner follows the fabrics that it has delegated.
+	// OnOwner is the default without Spec.Data: the machine that owns the location. It has read replicas (followed copies)
+	// of the fabrics that it has delegated to other machines.
 	OnOwner Machine = iota
 	// OnOwnerRecalling may take a fabric back from its delegate, so a move must not wait for it.
 	OnOwnerRecalling

@@ -40,10 +40,10 @@ const (
 	Authenticated Right = "authenticated" // any valid credential
 	Read          Right = "read"
 	Write         Right = "write"  // to change documents
-	Run           Right = "run"    // to run a query worker
+	Run           Right = "run"    // to run a worker: a saved query or a function
 	Admin         Right = "admin"  // to change definitions
 	Root          Right = "root"   // the caller is the user root of the tenant
-	Planet        Right = "planet" // the caller is the user root of the tenant that runs the planet
+	Planet        Right = "planet" // the caller is the user root of the tenant that operates the whole installation
 )
 
 // Scope is the kind of resource that a right applies to.

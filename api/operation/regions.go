@@ -2,7 +2,8 @@ package operation
 
 import "strings"
 
-// Regional specifies how an operation chooses between a fabric and its regions.
+// Regional specifies how an operation chooses between a fabric (the parent) and its regions, the child fabrics that only some locations hold.
+// A placed collection has its definition in the parent and its rows in regions.
 type Regional uint8
 
 // The classes. A request that names a cursor or a transaction runs where that was opened.
@@ -24,7 +25,7 @@ const (
 	ByKey
 	// ByBody runs in the region of the one document in its body. For an array it is ByHeader.
 	ByBody
-	// ByBatch runs in the one scope of all operations in its body.
+	// ByBatch runs in the region, or the parent, that all operations in its body share.
 	ByBatch
 	// ByDeclaration begins a transaction in the one region that its declared collections can have.
 	ByDeclaration

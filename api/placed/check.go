@@ -23,13 +23,13 @@ type checkRequest struct {
 	Counters    map[string]string // the declarations of new bounded counters as JSON, by field
 }
 
-// refusal is why the rows of a region stand against a change. The zero value accepts it.
+// refusal says why the rows of a region violate a new constraint. The zero value means that they do not.
 type refusal struct {
 	Code    fabric.Code
 	Message string
 }
 
-// Check refuses new promises and bounded counters that the documents of a region break, or that a region cannot be asked about.
+// Check refuses new promises and bounded counters that the documents of a region break. It also fails if a region does not answer.
 func (d *Definitions) Check(ctx context.Context, parent Parent, coll *fabric.Collection, change fabric.Properties) error {
 	request := checkRequest{Collection: coll.Name, Declaration: change.Declaration, Counters: newCounters(coll, change.CRDT)}
 	if len(request.Counters)+len(newPromises(coll, change.Declaration)) == 0 {

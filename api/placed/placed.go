@@ -1,5 +1,6 @@
-// Package placed asks regions about the definitions of placed collections. The parent fabric has no rows of them, so it cannot tell
-// whether documents break a promise, whether a promise is active, or whether an index is filled.
+// Package placed asks regions about the definitions of placed collections. Such a collection is defined in a parent fabric, and stores its rows in
+// regions: child fabrics at some of the locations. The parent therefore cannot tell
+// whether documents break a promise (a constraint), whether a promise is active, or whether an index is filled.
 //
 // Replies have names from definitions only: no key, value or count leaves a region.
 package placed

@@ -2,7 +2,7 @@
 //
 // Rates are token buckets, each kept as the time at which it is full again. An account with full buckets and nothing open equals a new
 // one, so it can be forgotten. If too many are in use, those that have used least are forgotten too. Memory is therefore bounded, and
-// a flood of new subjects does not reset a heavy user. The package starts no goroutine.
+// a flood of new end users (subjects) does not reset a heavy user. The package starts no goroutine.
 package ratelimit
 
 import (
@@ -176,7 +176,7 @@ func (a *Account) Charge(work time.Duration) (wait time.Duration) {
 	return max(a.timeFull-now-timeBurst, 0)
 }
 
-// CheckDebt fails with *metering.LimitError if the account has used a second bucket of query time. A query that is slowed down never
+// CheckDebt fails with *metering.LimitError if the account has overdrawn its query time by a whole bucket. A query that is slowed down never
 // gets that far, but a live query can.
 func (a *Account) CheckDebt() error {
 	a.shard.mu.Lock()

@@ -1,4 +1,7 @@
 // Package regional finds the regions of a fabric, and reaches their members.
+//
+// A region is a child fabric that only some locations of its parent hold. Those are its members, and the others are outsiders.
+// A placed collection stores each row in one region, which its placement chooses. A global collection stores its rows in the parent.
 package regional
 
 import (
@@ -14,7 +17,7 @@ type Ref struct{ Tenant, Fabric, Region string }
 // Info is a region as this location knows it.
 type Info struct {
 	region.Region
-	Member bool // this location is one
+	Member bool // this location holds the region
 }
 
 // Inbound is a call that has arrived at a member.
@@ -35,7 +38,7 @@ type Directory interface {
 	List(tenant, fabric string) []Info
 	// URLs returns the addresses of a region's members, the nearest first.
 	URLs(Ref) []string
-	// Open returns the local copy of a region, with the definitions that its parent has here. The copy may be followed.
+	// Open returns the local copy of a region, with the definitions that its parent has here. The copy may be a read replica.
 	Open(context.Context, Ref) (*fabric.Fabric, error)
 	// Call runs a handler at the nearest reachable member, which may be this location. A call in doubt is not repeated.
 	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)

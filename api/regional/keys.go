@@ -14,7 +14,7 @@ func WholeKey(p *region.Placement, key string) string {
 	return completeKey(p, "", key, value.Null())
 }
 
-// completeKey leaves a key that cannot be completed for the fabric to refuse.
+// completeKey adds the region prefix to a key. If that fails it returns the key unchanged, and the fabric refuses it later.
 func completeKey(p *region.Placement, here, key string, doc value.Value) string {
 	if key == "" {
 		return "" // the fabric generates it, or takes that of the document

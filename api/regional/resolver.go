@@ -193,7 +193,7 @@ func textOf(object value.Value, name string) string {
 	return v.Str()
 }
 
-// oneScope is the scope that a transaction writes, with the first collection that has decided it.
+// oneScope is the one region that a transaction writes ("" for the parent), with the first collection that has decided it.
 type oneScope struct{ region, collection string }
 
 func (s *oneScope) add(named, name, collection string) error {

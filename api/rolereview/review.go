@@ -1,4 +1,5 @@
-// Package rolereview compares roles with the contents of a fabric, to find misspelt names of collections, fields and workers.
+// Package rolereview compares roles with the contents of a fabric, to find misspelt names of collections, fields and workers
+// (saved queries, functions and pipelines).
 package rolereview
 
 import (

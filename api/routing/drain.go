@@ -56,7 +56,7 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	if r.moving == nil {
 		r.moving = make(chan struct{})
 	}
-	endLasting := r.end
+	endLongLived := r.end
 	t.mu.Unlock()
 	finished := await(t, r, ctx.Done(), func() bool { return r.short == 0 })
 	if !force && (!finished || t.leased(f)) {
@@ -65,7 +65,7 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 		t.release(r)
 		return ErrBusy
 	}
-	endLasting()
+	endLongLived()
 	t.abort(r, false)
 	if !t.awaitEmpty(r, closeTimeout) {
 		t.abort(r, true)
@@ -78,11 +78,11 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 }
 
 // abort cuts off either the long-lived visits or the others.
-func (t *Table) abort(r *route, lasting bool) {
+func (t *Table) abort(r *route, longLived bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for v := range r.visits {
-		if v.Abort != nil && v.lasting == lasting {
+		if v.Abort != nil && v.longLived == longLived {
 			v.Abort()
 		}
 	}

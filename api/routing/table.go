@@ -1,5 +1,8 @@
 // Package routing says which machine of a location runs a fabric, and keeps requests away from a fabric while it moves.
 //
+// One machine owns the location, and the others are followers. The owner runs each fabric unless it has delegated it to a follower.
+// A machine that does not run a fabric can keep a read replica of it, the followed copy.
+//
 // Each machine has a Table. A request enters it before it looks up its fabric, and leaves when it is answered. A move is
 // Drain, the replacement of the fabric, and Set. No request enters between Drain and Set.
 package routing
@@ -157,7 +160,7 @@ func (t *Table) Sync(ctx context.Context) error {
 	return t.cfg.Sync(ctx)
 }
 
-// Peers returns the way to the other machines.
+// Peers returns the transport to the other machines.
 func (t *Table) Peers() Peers { return t.cfg.Peers }
 
 // Charge adds to the load of a fabric that exists.

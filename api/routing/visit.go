@@ -23,7 +23,7 @@ type Need uint8
 
 // The needs.
 const (
-	Running  Need = iota // the fabric itself
+	Running  Need = iota // the writable copy
 	Contents             // a followed copy will do
 	Settings             // the owner's copy, running or followed
 )
@@ -36,10 +36,10 @@ type Visit struct {
 	Machine  string
 	Followed bool
 
-	table    *Table
-	route    *route
-	lifetime context.Context
-	lasting  bool
+	table     *Table
+	route     *route
+	lifetime  context.Context
+	longLived bool
 }
 
 // Enter makes Drain wait for a request until Leave. It fails with ErrMoving or *Elsewhere. Entering again has no effect.
@@ -71,7 +71,7 @@ func (t *Table) register(v *Visit, f Fabric, need Need) error {
 	case need == Running && v.Followed:
 		return &Elsewhere{r.machine}
 	}
-	v.table, v.route, v.lifetime, v.lasting = t, r, r.lifetime, false
+	v.table, v.route, v.lifetime, v.longLived = t, r, r.lifetime, false
 	r.visits[v] = struct{}{}
 	r.short++
 	return nil
@@ -90,8 +90,8 @@ func (v *Visit) Linger() context.Context {
 
 // endShort takes the visit out of the short ones, and wakes Drain. The caller holds the table's lock.
 func (v *Visit) endShort() {
-	if !v.lasting {
-		v.lasting = true
+	if !v.longLived {
+		v.longLived = true
 		v.route.short--
 	}
 	select {

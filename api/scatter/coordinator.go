@@ -1,5 +1,6 @@
 // Package scatter runs a query over regions: it sends the regional parts (package distribute) to their members, and feeds the replies to
-// the final part. It also has the member's side of that exchange.
+// the final part. It also has the member's side of that exchange. A region stores a share of the rows of placed collections at some
+// locations, its members. A regional part is a subquery for one region, and the final part merges their results.
 //
 // Guarantees: all first pages are requested at once. The coordinator holds one page for each region and part. A region is in the
 // result as a whole or, with Options.Partial, not at all. The member decides what may leave its region.
@@ -47,7 +48,7 @@ type Route struct {
 	Plan *distribute.Plan
 }
 
-// Route returns nil for a query that names no placed collection. With stay, it chooses a Home only for a query that cannot be cut.
+// Route returns nil for a query that names no placed collection. With stay, it chooses a Home only for a query that cannot be split into parts.
 func (c *Coordinator) Route(ctx context.Context, r *query.Request, stay bool) (*Route, error) {
 	definitions, err := r.Store.Snapshot(ctx)
 	if err != nil {

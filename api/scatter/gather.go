@@ -98,10 +98,10 @@ func (r *restartableSource) Snapshot(ctx context.Context) (rows.Snapshot, error)
 func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 	for _, s := range g.streams {
 		if s.refusal != nil && !g.mayOmit(s.refusal) {
-			return g.named(s, s.refusal)
+			return g.clientError(s, s.refusal)
 		}
 	}
-	if turn != nil { // a region at this location needs a turn of its own
+	if turn != nil { // a region at this location needs a processor core too, so release this one
 		turn.Pause()
 		defer turn.Resume(ctx)
 	}
@@ -147,7 +147,7 @@ func (g *Gather) firstPages(ctx context.Context) (failures map[string]*errcode.E
 			if err != nil && g.mayOmit(err) {
 				failures[s.ref.Region] = errcode.From(err)
 			} else if err != nil && fatal == nil {
-				fatal = g.named(s, err)
+				fatal = g.clientError(s, err)
 				cancel()
 			}
 		})
@@ -170,8 +170,8 @@ func (g *Gather) mayOmit(err error) bool {
 		(code == errcode.RegionUnreachable || code == errcode.OutsideRegion || code == errcode.DeadlineExceeded)
 }
 
-// named returns a member's error for the client. It sends the client to the members only if those could answer the whole query.
-func (g *Gather) named(s *stream, err error) error {
+// clientError returns a member's error for the client. It sends the client to the members only if those could answer the whole query.
+func (g *Gather) clientError(s *stream, err error) error {
 	e := *errcode.From(err)
 	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
 	switch {
@@ -206,7 +206,7 @@ func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
 		for len(s.items) == 0 && s.page.Cursor != "" {
 			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
 			if err := s.accept(g.directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
-				return g.named(s, err)
+				return g.clientError(s, err)
 			}
 		}
 		return nil

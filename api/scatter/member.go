@@ -48,7 +48,7 @@ func DecodeRequest(body []byte) (r *Request, bind value.Value, err error) {
 	return r, bind, nil
 }
 
-// Page is a member's reply. Its figures and warnings include those of earlier pages.
+// Page is a member's reply. Its statistics and warnings include those of earlier pages.
 type Page struct {
 	Rows     []byte `json:"-"`          // JSON, with commas between
 	Cursor   string `json:",omitempty"` // empty on the last page

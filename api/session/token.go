@@ -8,6 +8,7 @@
 //	| 1 byte  | uvarint  | 8 bytes            | uvarint each             |
 //	+---------+----------+----------------------------------------------+
 //
+// A row is one entry of a version vector: the number of a location (its origin) and a time.
 // Rows at or below the fabric's stable vector are left out, as every
 // member has those; EvictionRows are the exception. Eight fabrics have a
 // section each; older ones share the overflow.
@@ -71,7 +72,7 @@ func Parse(text, tenant, name string) (own clock.Vector, others Others, err erro
 	return own, others, nil
 }
 
-// With adds what a token of this planet says of other fabrics than the named one.
+// With adds the sections of a token that a location has issued, except that of the named fabric.
 func (o Others) With(token, tenant, name string) Others {
 	if token == "" {
 		return o
