@@ -2,7 +2,7 @@ package codec
 
 import "math"
 
-// The data of a Cells change is a head, followed by cells up to its end:
+// A Cells change is the log's record of writes to a state table; a cell is one key with its value. The data is a head, then cells up to its end:
 //
 //	head: length, table | uvarint: size of the table | uvarint: ranges | for each: length, from | optional to
 //	cell: byte: length of the prefix shared with the previous key | length, rest of the key | optional value
@@ -11,7 +11,7 @@ import "math"
 
 // CellsHead is the part of a Cells change that precedes its cells.
 type CellsHead struct {
-	Table  []byte      // opaque here
+	Table  []byte      // the table's id, which only package fabric decodes
 	Bytes  int64       // the size of the table after the change
 	Ranges []CellRange // deleted before the cells are applied
 }

@@ -19,8 +19,8 @@ const maxGenerators = 48
 // SeenBy returns the dependencies of an entry, or false if they are unknown.
 type SeenBy func(entry clock.Row) (clock.Vector, bool)
 
-// CompactBatch encodes a batch for the wire, with each entry's dependencies reduced to its generators. past belongs to the entry at
-// b.After. An entry keeps its full dependencies if it has too many generators, if they save nothing, or if seenBy does not know one of
+// CompactBatch encodes a batch for the wire, with each entry's dependencies reduced to its generators. past has the dependencies of the
+// preceding entry, b.After. An entry keeps its full dependencies if it has too many generators, if they save nothing, or if seenBy does not know one of
 // them.
 func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 	dst := appendBatchHead(nil, b.Origin, b.After, len(b.Entries))

@@ -14,7 +14,7 @@ import (
 // each payload replaced by a Payload record, which describes the payload and holds its hash. The chain hash is therefore the same
 // with all, some or none of the payloads, and still covers every remaining byte.
 //
-// Only stream messages and cells are payloads. Stripping another kind of change would need a new feature level.
+// Only stream messages and cells (the keys and values of state tables) are payloads. Stripping another kind of change would need a new feature level.
 
 // Payload describes a stripped payload. It is the data of a Stripped change.
 type Payload struct {
@@ -161,7 +161,7 @@ func StripRecord(t clock.Time, data []byte, collection string, generation uint32
 	return p.append(nil, t), true, nil
 }
 
-// StripCells removes the cells from a strippable log record. No location can apply the entry afterwards, so all must have it.
+// StripCells removes the cells from a strippable log record. No location can apply the entry afterwards, so all must have applied it before.
 func StripCells(t clock.Time, data []byte) ([]byte, error) {
 	p, err := splitRecord(t, data)
 	if err != nil || !p.strippable() {
@@ -174,7 +174,7 @@ func StripCells(t clock.Time, data []byte) ([]byte, error) {
 	return p.append(nil, t), nil
 }
 
-// RecordLacksCells reports whether StripCells has made a log record.
+// RecordLacksCells reports whether a log record is a result of StripCells.
 func RecordLacksCells(data []byte) bool {
 	return len(data) > 0 && data[0]>>flagBits == recordCellsStripped
 }

@@ -42,7 +42,7 @@ func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*P
 			continue
 		}
 		if slices.Contains(outage.Unreachable, a.at) {
-			continue // a grant to it would be out of reach for all other locations
+			continue // no location could get a resource back from an unreachable requester
 		}
 		if err := transfer.grantEscrow(&a); err != nil {
 			return nil, err
@@ -123,7 +123,7 @@ func (c constraintCheck) nameSuccessors() error {
 	return nil
 }
 
-// Acquisition obtains from other locations what one commit needs. It is a step machine, driven by the commit pipeline in
+// Acquisition obtains from other locations what one commit needs. It is a state machine, driven by the commit pipeline in
 // production and by the simulator in virtual time. One request serves all preparations of the transaction, because an older
 // request can take acquired resources away until the transaction is sequenced.
 //
@@ -143,8 +143,8 @@ type Acquisition struct {
 // Requested reports whether a request exists that must be withdrawn in the end.
 func (a *Acquisition) Requested() bool { return a.key != "" }
 
-// Need adds what a transaction needs, and reports whether the request must be written again. The requester waits until the wall
-// time until.
+// Need adds what a transaction needs, and reports whether the request must be written again. The requester waits up to the deadline
+// until, in Unix milliseconds.
 func (a *Acquisition) Need(t *Prepared, until int64) (write bool) {
 	if a.documents == nil {
 		a.documents = map[string]string{}

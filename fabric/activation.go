@@ -15,8 +15,8 @@ import (
 )
 
 // A location enforces a promise (a constraint that a collection declares) as soon as it applies the declaration. The promise
-// becomes active later, when no write that ignored it can still arrive and no document violates it. The owner of the promises
-// decides this in three steps and records it in the schema document (schema.Activation).
+// becomes active later, when no write that ignored it can still arrive and no document violates it. The location that declared it
+// (or its successor) decides this in three steps and records it in the schema document (schema.Activation).
 //
 //  1. It waits until every member has applied the declaration. It then has all writes that ignored the promise.
 //  2. It waits until every member has those writes too. Before that, a valid write could be concurrent with an invalid one, and
@@ -63,7 +63,7 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 		a := ps.activations[coll.Number]
 		switch {
 		case a != nil && a.done && a.isRecorded(coll):
-			a.pending = pending // the promises that left pending are active
+			a.pending = pending // the promises that are no longer pending have become active
 		case a == nil || !maps.Equal(a.pending, pending):
 			a = &activation{pending: pending, declared: c.pub.vector}
 			ps.activations[coll.Number] = a

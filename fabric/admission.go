@@ -35,7 +35,7 @@ func (a *Admission) queueFull() error {
 	return failure(Overloaded, "%d transactions are waiting to be committed: try again in a moment", cap(a.room))
 }
 
-// admit takes room in the queue, and with inLane also the bulk lane. After an error the caller holds neither.
+// admit takes a slot in the queue, and with inLane also the bulk lane. After an error the caller holds neither.
 func (a *Admission) admit(ctx context.Context, inLane bool) error {
 	if !a.room.acquire(ctx) {
 		return a.queueFull()

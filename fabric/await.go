@@ -114,7 +114,7 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, erro
 	}
 }
 
-// inTransit reports whether Recall would certainly find a row missing. Every group wakes all waiting sessions, and this saves them the
+// inTransit reports whether Recall would certainly find a row missing. Every group commit wakes all waiting sessions, and this saves them the
 // comparison of whole vectors.
 func inTransit(row clock.Row, c *Core) bool {
 	if row.Time <= c.state.Load().watermark {

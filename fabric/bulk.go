@@ -69,7 +69,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 			if err := s.prepare(); err != nil {
 				return nil, err
 			}
-			if overtaken, err := s.overtakenByRepeat(); err != nil {
+			if overtaken, err := s.retryCommittedFirst(); err != nil {
 				return nil, err
 			} else if !overtaken {
 				return s.join()
@@ -264,7 +264,7 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 	s.parts = append(s.parts, next)
 }
 
-// deferStale runs on the sequencing side. It marks the parts whose reads have changed or expired since they were prepared.
+// deferStale runs under the sequencer's lock. It marks the parts whose reads have changed or expired since they were prepared.
 func (s *sharedCommit) deferStale(core *Core, wallMs int64) {
 	nowMs := core.begin(wallMs, true).judgedMs
 	from := 0
@@ -324,7 +324,7 @@ func sumCounts(counts []sequencer.Count) (sums []sequencer.Count) {
 	return sums
 }
 
-// dropSupersededNumbers leaves out the marks of numbered keys that another part deletes (numberEffects). They would stay in the store,
+// dropSupersededNumbers leaves out the autoincrement high-water marks that another part deletes (numberEffects). They would stay in the store,
 // because a commit applies its deletions first.
 func dropSupersededNumbers(c *Core, p *Prepared) {
 	coll := p.docs[0].collection

@@ -124,9 +124,9 @@ func (s *sharedCommit) nextRecord() (receipt Receipt, found bool, err error) {
 	return receipt, until > s.base.wallMs, nil
 }
 
-// overtakenByRepeat reports whether a concurrent repeat of the request committed while the writes were prepared. Its documents must
-// not cause refusals.
-func (s *sharedCommit) overtakenByRepeat() (bool, error) {
+// retryCommittedFirst reports whether a concurrent repeat of the request committed while the writes were prepared. The caller then
+// prepares them again, so that they are replayed and not refused as duplicates.
+func (s *sharedCommit) retryCommittedFirst() (bool, error) {
 	if s.chunk.Idempotency == "" || !s.all.lasting {
 		return false, nil
 	}
@@ -189,10 +189,10 @@ func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
 	}
 }
 
-// noteSingle extends the time until which records of single writes may exist. It runs on the sequencing side when one is stored.
+// noteSingle extends the time until which records of single writes may exist. The sequencer calls it when it stores such a record.
 func noteSingle(c *Core, until int64) { c.singlesUntil.Store(max(c.singlesUntil.Load(), until)) }
 
-// loadSingles sets that time to the latest expiry in the store, because any stored record may belong to a single write.
+// loadSingles sets Core.singlesUntil to the latest expiry in the store, because any stored record may belong to a single write.
 func loadSingles(c *Core) error {
 	space := c.keys.Space(nil, layout.Forgetting)
 	it, err := c.db.Scan(space, layout.End(space))

@@ -46,7 +46,7 @@ func (p *checkCache) get(text string) (*Predicate, error) {
 func (p *checkCache) canEvaluate(coll *Collection) bool {
 	return !slices.ContainsFunc(coll.Promises.Check, func(text string) bool {
 		_, err := p.get(text)
-		return err != nil || onlyRegisters(coll, text, coll.Promises.Named[text]) != nil
+		return err != nil || checkLastWriterWins(coll, text, coll.Promises.Named[text]) != nil
 	})
 }
 

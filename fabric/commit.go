@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// inOrderAfter is how many conflicts a transaction may lose before it is prepared on the sequencing side, where it cannot
+// inOrderAfter is how many conflicts a transaction may lose before it is prepared under the sequencer's lock, where it cannot
 // conflict.
 const inOrderAfter = 2
 
@@ -29,7 +29,7 @@ type commitOptions struct {
 	escrowDeadline time.Duration   // monotonic; 0 before the first wait for escrow
 	lockDeadline   time.Duration   // monotonic; 0 before the first wait for locks
 	acquisition    *Acquisition    // nil if the commit needs nothing from other locations
-	// divisible means that a preparation on the sequencing side only drops the stale writes, which is cheap.
+	// divisible means that preparing again under the sequencer's lock only drops the stale writes, which is cheap.
 	divisible bool
 }
 
@@ -86,7 +86,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			r.prepare = prepare
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
-		// The refusal has renewed the ceiling. Preparing a large transaction again could take longer than the new one lasts.
+		// The sequencer has raised the ceiling. The request is resubmitted as it is: the new ceiling could pass while a large one is prepared again.
 		for n := 0; errors.Is(err, clock.ErrCeiling) && n < ceilingAttempts; n++ {
 			stamp, err = p.submit(ctx, r, c.turn)
 		}

@@ -17,7 +17,7 @@ func (k *retentionRound) resetCompaction(head messages.Head) error {
 	return k.finish()
 }
 
-// compactionRound is a round of compaction.
+// compactionRound deletes superseded messages from a bounded range of one stream, in one commit.
 type compactionRound struct {
 	*retentionRound
 	messages.Compaction
@@ -98,8 +98,8 @@ func (r *compactionRound) arrivedUpto() clock.Time {
 	return r.core.watermark
 }
 
-// canDropEmpty reports whether empty messages can be deleted: no older message of their keys can arrive, and readers have
-// passed them or had the time to.
+// canDropEmpty reports whether empty messages (the tombstones of their keys) can be deleted: no older message of their keys can arrive, and readers have
+// passed them or have had a whole retention period to do so.
 func (r *compactionRound) canDropEmpty() (bool, error) {
 	e := r.head.EmptyHorizon
 	if e.Before == 0 || r.head.Compacted.Number < e.Before {

@@ -36,8 +36,8 @@ type ownershipNeeds struct {
 	// unconfirmed is set if the store names this location as a home, but the location may have been evicted since (restart.go).
 	unconfirmed bool
 	scanned     []*schema.Collection // strong collections that the transaction has read other than by key
-	// readsIndex is set if the transaction searched an index. Indexes do not show the open group, so the transaction cannot be
-	// prepared on the sequencing side.
+	// readsIndex is set if the transaction searched an index. Indexes do not show the open group commit, so the transaction cannot be
+	// prepared under the sequencer's lock.
 	readsIndex bool
 }
 
@@ -243,8 +243,8 @@ func (c constraintCheck) releaseResources() error {
 				return err
 			}
 		case n.kind == uniqueValueRight && n.key != nil:
-			// This deletes a key that never exists, only to carry the guard (the key's hash for conflict detection): a concurrent local transaction that takes the same value
-			// then conflicts with this one.
+			// This deletes a key that never exists, only to carry the guard (the key's hash for conflict detection):
+			// a concurrent local transaction that takes the same value then conflicts with this one.
 			c.p.Deletes = append(c.p.Deletes, sequencer.Put{Key: append(slices.Clone(n.key), 0), Guard: guard(n.key)})
 		}
 	}

@@ -150,21 +150,21 @@ func checkPromises(s *schema.Schema, c *Collection) error {
 		return err
 	}
 	for _, fields := range p.Unique {
-		if err := onlyRegisters(c, schema.NameOf(schema.Unique, fields...), fields); err != nil {
+		if err := checkLastWriterWins(c, schema.NameOf(schema.Unique, fields...), fields); err != nil {
 			return err
 		}
 	}
 	for _, text := range p.Check {
-		if err := onlyRegisters(c, schema.NameOf(schema.Check, text), p.Named[text]); err != nil {
+		if err := checkLastWriterWins(c, schema.NameOf(schema.Check, text), p.Named[text]); err != nil {
 			return err
 		}
 	}
 	return checkReferences(s, c)
 }
 
-// onlyRegisters refuses fields that do not merge by last writer wins, because a merge could produce a value that no write was
+// checkLastWriterWins refuses fields that do not merge by last writer wins, because a merge could produce a value that no write was
 // checked for. Other fields of the same object are refused too, since the object is written whole.
-func onlyRegisters(c *Collection, promise string, fields []string) error {
+func checkLastWriterWins(c *Collection, promise string, fields []string) error {
 	for _, field := range fields {
 		path, err := value.ParsePath(field)
 		if err != nil {

@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CopyDefinitions makes the change that adds what a fabric lacks of the definitions of placed collections from another scope. It
-// is one commit, so a reference arrives together with its target. Existing rows never make it fail: activation reports them.
+// CopyDefinitions returns the schema change that copies the definitions of placed collections (whose rows are stored in regions) from
+// a parent fabric to a region or back. It writes only the settings that the destination lacks.
+// The change is one commit, so a reference arrives together with its target. Existing rows never make it fail: activation reports them.
 func CopyDefinitions(definitions []*schema.Definition) SchemaChange {
 	return func(s *schema.Schema) (writes []Write, _ error) {
 		for _, d := range definitions {
@@ -55,7 +56,7 @@ func (s *schemaWrite) prepare() error {
 	return nil
 }
 
-// preparePlaced gives the write the form that the definition of a placed collection has.
+// preparePlaced converts the write to the versioned settings of a schema.Definition.
 func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	p, patch := s.p, s.write.Document
 	now := max(p.seen.now, clock.Time(s.core.vouched.Load()))
@@ -77,7 +78,7 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	s.write.Document, s.write.KeepNull = patch, false
 }
 
-// checkReferenceScope refuses a reference unless every scope that has rows of from also has the collection to.
+// checkReferenceScope refuses a reference unless its target collection is stored in every region that stores the referring one, or neither is placed.
 func checkReferenceScope(from, to *Collection, field string) error {
 	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
 	var sameScopes bool
@@ -96,7 +97,7 @@ func checkReferenceScope(from, to *Collection, field string) error {
 		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
 }
 
-// recreatePlaced repeats the creation of a placed collection, or its copy, that only an ended incarnation had. A collection that
+// recreatePlaced repeats the creation of a placed collection, or its copy, that was lost unreplicated (see Recommit). A collection that
 // has taken the name in the parent stays.
 func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
@@ -114,7 +115,7 @@ func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	}
 }
 
-// repeatSetting repeats a setting of a placed collection that only an ended incarnation had, if it creates an index.
+// repeatSetting repeats a setting of a placed collection that was lost unreplicated, if it creates an index.
 func repeatSetting(key, member string, text value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		index, missing := cmp.Or(s.Definition(key), &schema.Definition{}).Missing(member)

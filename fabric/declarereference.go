@@ -21,7 +21,7 @@ type referenceDeclaration struct {
 	coll  *schema.Collection // the existing collection, or the one that the write creates
 }
 
-// declareReferences validates a write of a schema document against the references, and stamps those that it declares.
+// declareReferences validates a write of a schema document against the references, and sets Since in the new references.
 func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	d := referenceDeclaration{core: ps.core, p: p, write: w}
 	if w.Op == Insert {

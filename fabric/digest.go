@@ -38,8 +38,8 @@ func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 }
 
 // Digest computes the fingerprint of everything that locations share: the documents of replicated collections as they show at
-// the time, the schema documents, the stored index entries and replicated cells. It is a sum, so it does not depend on order, on local numbers,
-// or on how far metadata is folded. The view must be taken on the sequencing side. A time before the last purge of expired
+// the time, the schema documents, the stored index entries and replicated state tables. It is a sum, so it does not depend on order, on local numbers,
+// or on how much merge metadata is compacted. The view must be taken under the sequencer's lock. A time before the last purge of expired
 // documents is refused, because other locations may still have them.
 //
 // It reads the store each time. An incremental sum would be faster, but would describe what should have been stored, and the

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// documentKind is the kind of collections of documents, edges and key-values.
+// documentKind implements collectionKind for documents, edges and key-values.
 type documentKind struct{}
 
 func (documentKind) declare(*CollectionSpec) error { return nil }

@@ -21,13 +21,14 @@ const (
 	repliesCollection = "_functionreplies"
 )
 
-// Erasure names data subjects of a region by region.RecordKey, because their names must not outlive them.
+// Erasure deletes the data of some data subjects (persons) from a region. It identifies them by a hash, region.RecordKey, because
+// their names must be erased too.
 //
 // Documents are removed by commits (Removals). Each member deletes everything else by itself, without a log entry (Sweep, Purge).
-// Digests do not depend on how far it has come.
+// Digests do not depend on a member's progress.
 type Erasure struct {
 	Subjects []string
-	Now      bool // cut the history instead of waiting until it has passed
+	Now      bool // truncate the log at once, without waiting for its retention to pass
 	Records  []RecordEraser
 }
 
@@ -120,8 +121,8 @@ func upToAny(text []byte, ends string) []byte {
 	return text
 }
 
-// OfCopy finds the subject of something that the database has derived, such as a fault or a conflict. Its texts decide
-// unless its key belongs to a subject.
+// OfCopy finds the subject of something that the database has derived, such as an error record or a conflict. If the key
+// belongs to any subject, only the key counts; otherwise the texts are searched for a name.
 func (s *SubjectSet) OfCopy(key string, texts ...[]byte) string {
 	record := s.OfDocumentKey(key)
 	if _, filed := subjectIn(s.region, key); filed {
@@ -150,7 +151,7 @@ func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []by
 	return s.OfDocumentKey(key)
 }
 
-// isStaleReply reports whether a document has the result of a function call from before a time. Nothing tells whose data that is.
+// isStaleReply reports whether a document has the result of a function call from before a time. A result may hold any subject's data.
 func isStaleReply(coll *schema.Collection, record []byte, before clock.Time) bool {
 	if coll.Name != repliesCollection || codec.RecordHidden(record) {
 		return false
@@ -160,8 +161,8 @@ func isStaleReply(coll *schema.Collection, record []byte, before clock.Time) boo
 	return kept && stamp.Time <= before
 }
 
-// errEnough ends a scan early.
-var errEnough = errors.New("the scan has found enough")
+// errStopScan ends a scan early.
+var errStopScan = errors.New("the scan has found enough")
 
 // Removals returns up to limit writes that remove what is left of the subjects' documents, retained messages and timers. With Now, they also
 // drop the results of earlier idempotent function calls. The caller commits them with IgnoreSubjects. It reads all documents.
@@ -198,18 +199,18 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 				return nil
 			}
 			if writes = append(writes, w); len(writes) >= limit {
-				return errEnough
+				return errStopScan
 			}
 			return nil
 		})
 	}
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopScan) {
 		err = nil
 	}
 	return writes, errors.Join(err, records.err)
 }
 
-// HasMessagesOrPoints reports whether a subject has what a move cannot take along: messages in a placed stream, points, retained
+// HasMessagesOrPoints reports whether a subject has data that cannot be moved to another region: messages in a placed stream, points, retained
 // messages or timers. Events do not count. It reads all placed streams and time series.
 func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	if writes, err := (Erasure{Subjects: e.Subjects}).UnplacedRemovals(v, 1); err != nil || len(writes) > 0 {
@@ -235,7 +236,7 @@ func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	return false, nil
 }
 
-// WithErased returns the erasure with all subjects that a view of a region has as erased.
+// WithErased returns e extended by all subjects that are marked as erased in a view of the region.
 func (e Erasure) WithErased(v *View) (Erasure, error) {
 	coll, ok := v.state.schema.Collection(SubjectsCollection)
 	if !ok {

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// subjectRecords reads the records of data subjects, and remembers its first error.
+// subjectRecords reads the records that mark data subjects (persons) as moving, moved or erased, and remembers its first error.
 type subjectRecords struct {
 	core     *Core
 	reader   kv.Reader
@@ -115,7 +115,8 @@ func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error)
 	return &w, r.failure()
 }
 
-// The names by which an erasure finds parked messages. A subscription takes a message without its copy as done.
+// The names by which an erasure finds parked messages: delayed or failed ones, of which a state table holds a copy for later delivery.
+// A subscription treats a message whose copy is missing as handled.
 const (
 	ParkedTablePrefix  = "parked/" // begins the name of a partition's table; a local subscription uses its PositionTable
 	ParkedCopyCells    = 'm'       // begins the key of a cell that holds a batch of one message
@@ -127,7 +128,7 @@ func (id TableID) parksMessages() bool {
 		id.owner.kind == ownedByCollection && strings.HasPrefix(id.Name, SessionTablePrefix)
 }
 
-// copyCells returns how the keys of copies begin in a table that parks messages.
+// copyCells returns the key prefix of the message copies in a table that parks messages.
 func (id TableID) copyCells() []byte {
 	if id.owner.kind == ownedByCollection {
 		return nil

@@ -22,15 +22,15 @@ const (
 	sweepBytes   = 2 << 20
 )
 
-// sweep finds what the store has of some subjects, and collects the changes that delete it.
+// sweep finds the stored data of the data subjects (persons) of an Erasure, and collects the changes that delete it.
 type sweep struct {
 	core     *Core
 	reader   kv.Reader
 	set      *SubjectSet
-	final    bool              // all members have the removals, so hidden state and copies without a key go too
+	final    bool              // all members have applied the removals, so tombstones and derived copies without a key are deleted too
 	closedAt clock.Time        // when the newest of the subjects' records was written
 	blocked  map[string]string // what a subject waits for, by its record key
-	cut      purgeMark         // the latest mark of the subjects
+	cut      purgeMark         // where the log will be truncated: the latest purgeMark of the subjects
 	work     sequencer.Prepared
 }
 
@@ -54,12 +54,12 @@ func (s *sweep) next(scan *sweepScan, visit func(key, data []byte) error) error 
 	err := each(s.reader, from, layout.End(scan.space), func(key, data []byte) error {
 		if records == sweepRecords || size >= sweepBytes {
 			scan.from = bytes.Clone(key)
-			return errEnough
+			return errStopScan
 		}
 		records, size = records+1, size+len(data)
 		return visit(key, data)
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopScan) {
 		return nil
 	}
 	return err
@@ -80,7 +80,7 @@ func (s *sweep) delete(key []byte) {
 	s.work.Deletes = append(s.work.Deletes, sequencer.Put{Key: bytes.Clone(key), Guard: guard(key)})
 }
 
-// scans lists all the work. It runs on the sequencing side.
+// scans returns a scan for each key range that can hold a subject's data. It runs under the sequencer's lock.
 func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	c := s.core
 	for _, coll := range c.schema.All() {
@@ -108,7 +108,7 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 		}))
 	}
 	if s.final {
-		// Folding drops the removed rows of materialized queries, whose keys name no subject.
+		// Folding (compacting merge metadata) drops the removed rows of materialized queries, whose keys name no subject.
 		fold := func(key, _ []byte) error { return c.foldOne(bytes.Clone(key)) }
 		list = append(list, s.eachRecord(c.keys.Space(nil, layout.Idempotency), s.idempotency), s.eachRecord(c.keys.Space(nil, layout.Folding), fold))
 	}
@@ -129,7 +129,7 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	return list, err
 }
 
-// ofMessage finds the subject of a message. Faults, logs and queued requests are derived, and may have no key.
+// ofMessage finds the subject of a message. Error records, logs and queued requests are derived, and may have no key.
 func (s *sweep) ofMessage(m *codec.Message, derived bool) string {
 	if derived && s.final {
 		return s.set.OfCopy(string(m.Key), m.Key, m.Payload, m.Properties)
@@ -199,7 +199,7 @@ func (s *sweep) block(subject, waitsFor string) {
 }
 
 // emptyEntry removes all changes from a stable log entry, unless it is trimmed. The entry keeps its chain hash and gets its dependencies
-// whole, so the log can begin with it. As one without its cells, it is never sent.
+// whole, so the log can begin with it. It carries the flag of codec.StripCells, so replication never sends it.
 func (s *sweep) emptyEntry(stamp clock.Stamp) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	record, found, err := s.reader.Get(key)
@@ -235,7 +235,7 @@ func (s *sweep) points(scan *sweepScan) error {
 		s.work.Puts, s.work.Deletes = append(s.work.Puts, round.Puts...), append(s.work.Deletes, round.Deletes...)
 		s.work.Changes = []changelog.Change{{Type: changelog.Points, Collection: scan.coll.Number, Name: scan.coll.Name}}
 	}
-	if scan.from == nil && scan.changed { // upkeep may have moved some of it behind the scan
+	if scan.from == nil && scan.changed { // upkeep may have moved points behind the scan
 		scan.from, scan.changed = scan.space, false
 	}
 	return nil
@@ -302,7 +302,7 @@ func (s *sweep) documents(scan *sweepScan) error {
 		if subject == "" {
 			return nil
 		}
-		gone, err := s.removedForGood(&writing{collection: coll, key: key, dkey: dkey}, record)
+		gone, err := s.removalIsStable(&writing{collection: coll, key: key, dkey: dkey}, record)
 		if gone {
 			s.delete(dkey)
 			s.delete(s.core.keys.Hidden(coll.Number, key))
@@ -313,7 +313,7 @@ func (s *sweep) documents(scan *sweepScan) error {
 	})
 }
 
-func (s *sweep) removedForGood(d *writing, record []byte) (bool, error) {
+func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
 	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) {
 		return false, nil
 	}

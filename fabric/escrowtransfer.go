@@ -15,7 +15,7 @@ import (
 
 // Escrow moves to the locations that use it. A location with too little writes an ownership request that names the largest
 // holders, and each of them answers with an entry that transfers some. The request states the level that its location wants to
-// reach, not an amount, so the document shows whether it is satisfied and no location has to remember its answers.
+// reach, not an amount, so the document shows whether it is satisfied and no location has to remember what it has granted.
 
 // escrowRequest asks for more escrow of one bounded counter.
 type escrowRequest struct {

@@ -80,7 +80,7 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 	for i := range t.needs.shortages {
 		p.outage().reachableFirst(t.needs.shortages[i].holders)
 	}
-	wait, stop := p.cancelWhen(ctx, func() error { return p.outageError(ctx, func(o Outage) bool { return o.starves(s) }) })
+	wait, stop := p.cancelWhen(ctx, func() error { return p.outageError(ctx, func(o Outage) bool { return o.blocksEscrow(s) }) })
 	defer stop()
 	if wait.Err() != nil {
 		return s.unreachable(core).from(context.Cause(wait))

@@ -104,7 +104,7 @@ func (p *Prepared) publishChanges(c *Core) {
 func (d *writing) appendEvents(p *Prepared, to *eventBatch) {
 	var before []byte
 	switch expired := d.expired(p.judgedMs); {
-	case expired && (!d.exists || publishesExpiry(p.seen, d.collection, d.old)): // else another location publishes it
+	case expired && (!d.exists || publishesExpiry(p.seen, d.collection, d.old)): // this commit removes it, or this location is responsible for the event
 		to.add(eventExpire, d, codec.RecordText(d.old), nil)
 	case d.stored && !expired, !d.exists && codec.RecordOrphaned(d.old):
 		before = codec.RecordText(d.old)

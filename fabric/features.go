@@ -40,7 +40,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	case f.Scope.Region != "" || f.Schema().HasPlaced():
 		return feature.Regions
 	case f.cfg.Feature != nil && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
-		return feature.Cells // a member may have begun to write cells, even if none has arrived here
+		return feature.Cells // a member may have begun to write state tables, even if no such write has arrived here
 	case f.Core().state.Load().members.HasRoutes():
 		return feature.Trees
 	case slices.ContainsFunc(streams, func(c *schema.Collection) bool { return c.Publisher.Name != "" && !c.Local }):

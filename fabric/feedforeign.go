@@ -34,7 +34,7 @@ func newForeignCursor(seen clock.Vector, expired int64) *foreignCursor {
 func deliveredKey(collection, key string) uint64 { return guard([]byte(collection + "\x00" + key)) }
 
 // canSkip reports whether the reader already has a transaction that was recorded at a time in Unix milliseconds. If a document
-// bears a stamp that the reader has not seen, the transaction had another effect here.
+// bears a stamp that the reader has not seen, the transaction merged differently here and must be delivered.
 func (e *foreignCursor) canSkip(t *changelog.Transaction, recordedAt int64) bool {
 	if t.Stamp.IsZero() && recordedAt > e.expired || !e.seen.Covers(t.Stamp) {
 		return false

@@ -16,8 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// followedBatch is what one batch changes in the memory of a followed fabric. It is collected before the store takes the batch,
-// and leaves the core alone until then.
+// followedBatch is what one batch changes in the memory of a read-only replica (see Followers). The changes are collected before
+// the store applies the batch, and reach the core only afterwards.
 type followedBatch struct {
 	follower *follower
 	core     *Core
@@ -25,8 +25,8 @@ type followedBatch struct {
 	reload   bool  // the fabric is created, replaced or deleted, so the other fields do not count
 
 	heads   []*sequencer.Head // shared with the core until logged is set
-	logged  bool              // it has log entries
-	remote  bool              // some are of other locations, and not marks
+	logged  bool              // the batch has log entries
+	remote  bool              // some entries are from other locations, and are not marks (see isMark)
 	ahead   bool              // the next value of published.ahead
 	records []changelog.Record
 
@@ -113,7 +113,7 @@ func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byt
 	return nil
 }
 
-// isMark is onlyMarks for an encoded body. It decodes none that begins with another kind of change.
+// isMark reports whether an entry's body has only marks, which record dependencies and change no data. The first byte rules out most bodies.
 func isMark(body []byte) bool {
 	if len(body) == 0 || codec.ChangeKind(body[0]) != codec.Mark {
 		return false
@@ -241,7 +241,7 @@ func (b *followedBatch) updateSchema() (err error) {
 func (b *followedBatch) publish() {
 	c := b.core
 	if len(b.records) == 0 {
-		b.records = []changelog.Record{{}} // the schema can change without one
+		b.records = []changelog.Record{{}} // the schema can change without a changelog record
 	}
 	for i := range b.records {
 		c.observers.notify(&b.records[i])

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// follower keeps the core of a followed fabric in step with the store. It takes the place of the sequencer, which stays as it
-// was loaded.
+// follower keeps the core of a followed fabric, a read-only replica of one that another machine runs, in sync with the store.
+// The core's own sequencer is unused.
 type follower struct {
 	set           *Followers
 	fabric        *Fabric
@@ -40,7 +40,7 @@ func (fl *follower) load(resume uint64) (*Core, error) {
 	return core, nil
 }
 
-// begin locks the sequencing side for a batch, unless the following has ended.
+// begin takes the sequencing lock for a batch. It returns false, without the lock, if the follower has stopped.
 func (fl *follower) begin() bool {
 	p := fl.fabric.pipeline
 	p.sequencing.Lock()
@@ -82,7 +82,7 @@ func (fl *follower) emptyBatch(core *Core) *followedBatch {
 	return &followedBatch{follower: fl, core: core, heads: core.durable.Load().heads, ahead: core.pub.ahead}
 }
 
-// announce wakes those who wait for a batch, or reports that it could not be followed. No lock is held.
+// announce wakes the readers that wait for a batch, or fails the fabric if the batch could not be applied. No lock is held.
 func (fl *follower) announce(err error) {
 	if err != nil {
 		fl.fabric.pipeline.fail(fmt.Errorf("following %s: %w", fl.fabric, err))
@@ -123,7 +123,7 @@ func (fl *follower) refusal() error {
 func (fl *follower) view(wallMs int64) *View {
 	fl.reading.RLock()
 	defer fl.reading.RUnlock()
-	c := fl.fabric.Core() // a batch may have replaced the caller's
+	c := fl.fabric.Core() // a batch may have replaced the caller's core
 	var s kv.Snapshot
 	if fl.ended != nil {
 		s = failedSnapshot{fl.ended}
@@ -152,7 +152,7 @@ func (fl *follower) mark(ctx context.Context) error {
 	return err
 }
 
-// reportDurable calls Config.OnDurable, which thus cannot hold up the store.
+// reportDurable calls Config.OnDurable on a goroutine of its own, so that the callback cannot block the store.
 func (fl *follower) reportDurable(ctx context.Context) {
 	for {
 		select {
@@ -164,7 +164,7 @@ func (fl *follower) reportDurable(ctx context.Context) {
 	}
 }
 
-// dropSnapshots releases the snapshot that views share, because in an idle fabric it would keep old data of all others on disk.
+// dropSnapshots releases the snapshot that views share, because in an idle fabric it would keep old data of all other fabrics on disk.
 func (fl *follower) dropSnapshots(ctx context.Context) {
 	for {
 		core := fl.fabric.Core()

@@ -13,8 +13,8 @@ import (
 )
 
 // Followers are the followed fabrics of one store. A followed fabric is read-only: another machine runs it, and its batches
-// reach this store already durable. Its writes fail with ReadOnly, and it vouches for no time. It does not wake readers of
-// streams, and cannot decide about strong documents. Once it is closed or has failed, new reads fail too.
+// reach this store already durable. Its writes fail with ReadOnly, and it never tells peers up to which time its log is complete. It does
+// not wake readers of streams, and cannot decide about strong documents. Once it is closed or has failed, new reads fail too.
 //
 // The zero value is usable.
 type Followers struct {
@@ -111,7 +111,7 @@ func (fs *Followers) Apply(batch iter.Seq[kv.Operation], apply func() error) err
 	return err
 }
 
-// split decodes a batch for each followed fabric that it concerns, and leaves their sequencing sides locked.
+// split decodes a batch for each followed fabric that it concerns, and returns with their sequencing locks held.
 func (fs *Followers) split(batch iter.Seq[kv.Operation]) (parts []*followedBatch) {
 	add := func(list []*follower, op kv.Operation) {
 		for _, fl := range list {

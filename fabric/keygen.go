@@ -65,7 +65,7 @@ func lastNumber(c *Core, collection uint32) (*atomic.Uint64, error) {
 	return cached.(*atomic.Uint64), nil
 }
 
-// numberEffects stores a mark for each numbered key, generated or given by a client, and deletes the mark of the previous
+// numberEffects stores a high-water mark for each autoincrement key, generated or given by a client, and deletes the mark of the previous
 // number. So few marks remain, and the highest always does, whichever transaction commits first.
 func numberEffects(c *Core, p *sequencer.Prepared, d *writing) {
 	n, err := strconv.ParseUint(d.key, 10, 64)
@@ -105,8 +105,8 @@ func (f *Fabric) NewKey(collection string) (string, error) {
 	return key, nil
 }
 
-// generateStrongKeys chooses the keys of new strong documents in advance. A commit is prepared again once it has fetched the home of a
-// key, so a new key for each attempt would never be at home.
+// generateStrongKeys chooses the keys of new strong documents in advance. A commit is prepared again once this location has acquired
+// ownership of a key. With a new key in each attempt, it would never own the key that it writes.
 func (t *Transaction) generateStrongKeys(f *Fabric) {
 	cloned := false
 	for i := range t.Writes {

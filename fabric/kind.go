@@ -16,7 +16,7 @@ type collectionKind interface {
 	declare(spec *CollectionSpec) error
 	// checkSupports returns an error if a collection of this kind cannot have the capability.
 	checkSupports(coll *CollectionSpec, f capability) error
-	// upkeep does a bounded round of upkeep in the open group commit, and reports whether more is waiting.
+	// upkeep does a bounded round of background maintenance in the open group commit, and reports whether more is waiting.
 	upkeep(c *Core, wallMs int64) (more bool, err error)
 	// prepare adds a write to a transaction that is being prepared; index is its position in the transaction. The write is passed by value: a pointer
 	// would move each write to the heap.
@@ -31,7 +31,7 @@ type collectionKind interface {
 	count(v *View, coll *schema.Collection) (int64, error)
 	estimate(v *View, coll *schema.Collection) (int64, error)
 
-	// Two locations that create one name concurrently may leave a collection with data of both kinds. The following
+	// Two locations that create one name concurrently may leave a collection with data of several kinds. The following
 	// methods are therefore called for each of allKinds, regardless of the collection's kind.
 
 	// truncate removes the data of this kind that a truncation with the stamp covers.

@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// RecordWrite stores a record as part of a Transaction. Records are for readers of streams that are too many for positions, and whose state
-// changes too often for documents. Like positions they are not logged, stay at this location, survive a snapshot and are part of backups.
+// RecordWrite stores a record as part of a Transaction. A record is a raw key and value for the state of stream readers, where
+// the readers exceed the limit on positions (PositionWrite) and their state changes too often for documents.
+// Like positions, records are not logged, stay at this location, survive a snapshot and are part of backups.
 //
 // The caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are those of HoldKey. A transaction
 // that removes and stores the same key stores it.
@@ -35,7 +36,7 @@ func (p *Prepared) addRecords(c *Core, writes []RecordWrite) {
 	}
 }
 
-// Record reads a record.
+// Record returns the data that a RecordWrite stored under a key.
 func (ss *Streams) Record(v *View, key string) (data []byte, found bool, err error) {
 	return v.reader.Get(recordKey(ss.core.keys, key))
 }
@@ -62,8 +63,8 @@ func (ss *Streams) Numbering(stream *Collection) uint32 {
 	return ss.core.line
 }
 
-// HoldKey returns the key of a record that keeps the batches of a stream from a number on, as a stored position does. identity is the text of the
-// stream's Identity. Holds sort by number, so retention reads only two of them, however many there are.
+// HoldKey returns the key of a hold: a record that protects a stream's batches from a number on against retention, as a stored position does.
+// identity is the text of the stream's Identity. Holds sort by number, so retention reads only two of them, however many there are.
 func HoldKey(identity string, numbering uint32, number uint64, owner string) string {
 	return holdPrefix(identity) + string(layout.Long(layout.Number(nil, numbering), number)) + owner
 }

@@ -18,7 +18,7 @@ type Observers struct {
 	mu      sync.Mutex
 	list    []*Observer
 	watches []*collectionWatch
-	schema  *schema.Schema // when the last group became durable
+	schema  *schema.Schema // the schema of the last durable group commit
 }
 
 type collectionWatch struct {

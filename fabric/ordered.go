@@ -68,7 +68,7 @@ func NewOrderedFeed(f *Fabric, since, collection string) (*OrderedFeed, error) {
 	return &OrderedFeed{feed, f}, err
 }
 
-// NewOrderedReader is NewOrderedFeed for callers that wait themselves.
+// NewOrderedReader is NewOrderedFeed for callers that poll.
 func NewOrderedReader(c *Core, since, collection string) (*OrderedReader, error) {
 	return ordered(func() *Core { return c }, since, collection)
 }

@@ -15,7 +15,7 @@ import (
 // request waits and which ownership request is served first, never who owns a resource.
 type Outage struct {
 	Unreachable []clock.Origin // no entries pass, neither directly nor by way of other locations
-	Silent      []clock.Origin // they cannot confirm that the copy here is fresh; includes the unreachable ones
+	Silent      []clock.Origin // members that cannot confirm that the copy here is fresh; includes the unreachable ones
 }
 
 // The causes with which a wait for other locations ends before its deadline.
@@ -116,8 +116,8 @@ func (o Outage) blocking(missing []neededResource) (out []neededResource) {
 	return out
 }
 
-// starves reports whether a shortage can be covered only with the escrow of unreachable locations.
-func (o Outage) starves(s *escrowShortage) bool {
+// blocksEscrow reports whether a shortage can be covered only with the escrow of unreachable locations.
+func (o Outage) blocksEscrow(s *escrowShortage) bool {
 	missing := s.missing
 	for _, h := range s.holders {
 		if !slices.Contains(o.Unreachable, h.at) {

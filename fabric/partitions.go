@@ -14,15 +14,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// PartitionsCollection holds the global subscriptions of streams. Its documents are strong: only one location, their home, may
-// write them. owners.go describes how homes move.
+// PartitionsCollection holds the global subscriptions of streams, whose progress all locations share. Its documents are strong:
+// only one location, their home, may write them. owners.go describes how homes move.
 //
 //	d:STREAM:SUBSCRIPTION {"id": ID, "slices": N, "start": CHECKPOINT, ...}
 //	s:ID:PARTITION        {"term": TERM, "reached": CHECKPOINT, "state": STATE, "final": true}
 //
 // The first is a declaration with N partitions, or with one for each origin (incarnation of a location) if N is 0. The second is a
 // partition; without it the partition is at the declaration's start. STREAM is Collection.ID. CHECKPOINT and STATE, the state of a
-// pipeline, are in base64. A location takes over a partition by writing a new term, which brings the home to it. It advances the
+// pipeline, are in base64. A location takes over a partition by writing a new term, which makes it the home. It advances the
 // partition only while it is the home and the term is unchanged, so it never undoes the work of another location.
 const PartitionsCollection = "_slices"
 
@@ -195,7 +195,7 @@ func (v *View) EachStamp(stream *Collection, visit func(stamp clock.Stamp, numbe
 	return r.Stamps(r.Reader, func(s clock.Stamp, number uint64) bool { return s.Less(r.truncated) || visit(s, number) })
 }
 
-// globalSubscription is what upkeep knows of one global subscription.
+// globalSubscription is what retention knows of one global subscription.
 type globalSubscription struct {
 	id          string
 	start       Checkpoint
@@ -245,7 +245,7 @@ func (s *globalSubscription) needs(stamp clock.Stamp) bool {
 	return false
 }
 
-// globalSubscriptions reads the global subscriptions of a stream on the sequencing side.
+// globalSubscriptions reads the global subscriptions of a stream under the sequencer's lock.
 func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalSubscription, err error) {
 	c := ss.core
 	coll, ok := c.schema.Collection(PartitionsCollection)

@@ -63,7 +63,8 @@ func SplitInputPositions(state []byte) (positions []InputPosition, rest []byte, 
 	return positions, state[len(state)-r.Len():], r.Err()
 }
 
-// inputCheckpoint finds the position in a stream in a member of a document. The pipeline reports a damaged one, which must not stop retention.
+// inputCheckpoint decodes the positions in a field of doc and returns that of one stream. It ignores damaged data, which the pipeline
+// reports and which must not stop retention.
 func inputCheckpoint(doc value.Value, member string, stream *schema.Collection) (Checkpoint, bool) {
 	data, _ := base64.StdEncoding.DecodeString(stringIn(doc, member))
 	positions, _, _ := SplitInputPositions(data)
@@ -78,7 +79,7 @@ func stringIn(doc value.Value, member string) string {
 	return v.Str()
 }
 
-// loadPipelines adds the pipelines that read the stream without a subscription to its global subscriptions.
+// loadPipelines adds the pipelines that read the stream without a subscription to k.subscriptions, so that they hold back retention.
 func (k *retentionRound) loadPipelines() error {
 	return k.eachIn(pipelinesCollection, "", func(name string, definition value.Value) (err error) {
 		start, reads := inputCheckpoint(definition, "starts", k.coll)

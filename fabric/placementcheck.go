@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// placementCheck keeps the local writes of a placed collection in their region, and away from data subjects that are moving or
-// closed. All writes pass it, so a mistake in routing cannot store a row outside its region.
+// placementCheck checks local writes to a placed collection, one whose rows are stored in regions. It refuses a row of another region,
+// and a row of a data subject (a person) that is moving or closed, that is, moved or erased.
+// All writes pass the check, so a mistake in routing cannot store a row outside its region.
 type placementCheck struct {
 	core       *Core
 	prepared   *Prepared
@@ -171,7 +172,7 @@ func (c placementCheck) scope(target string) *Error {
 	return e.in(c.collection.Name, "")
 }
 
-// subject checks the record of a key's data subject. The record counts as read, so the write cannot follow a change of it.
+// subject checks the record of a key's data subject. The record counts as read, so a concurrent change of it is a conflict.
 func (c placementCheck) subject(key string) *Error {
 	p := c.prepared
 	subject, ok := subjectIn(c.core.region, key)
@@ -185,7 +186,7 @@ func (c placementCheck) subject(key string) *Error {
 	storeKey := c.core.keys.Document(nil, records.Number, region.RecordKey(subject))
 	var record []byte
 	var err error
-	if p.reader != nil { // an interactive transaction checks again at its commit, and must not fetch the home of the record
+	if p.reader != nil { // an interactive transaction checks again at its commit, and must not acquire ownership of the record
 		record, _, err = c.core.db.Get(storeKey)
 	} else {
 		record, err = c.core.get(p, storeKey)
@@ -204,7 +205,7 @@ func (c placementCheck) subject(key string) *Error {
 // subjectChecks is what a transaction remembers between its checks of data subjects.
 type subjectChecks struct {
 	ignored  bool   // Transaction.IgnoreSubjects
-	lastOpen string // needs no second lookup
+	lastOpen string // the last subject that passed the check, which needs no second lookup
 }
 
 func (c placementCheck) fail(code Code, err error) *Error {

@@ -9,7 +9,7 @@ import (
 // the first missing prerequisite, and prepares it again, because others may have written during the wait. A transaction with
 // nothing missing is queued.
 //
-// HAZARD: a transaction that has lost several times is prepared on the sequencing side (request.inOrder), where nothing can
+// HAZARD: a transaction that has had several conflicts is prepared under the sequencer's lock (request.inOrder), where nothing can
 // wait, and may then miss a new prerequisite. That is harmless for locks. A mandatory prerequisite must be checked there
 // too.
 

@@ -15,7 +15,7 @@ type Promises struct {
 	owners ownershipTable
 	checks checkCache
 
-	// Only the sequencing side uses the fields below.
+	// The sequencer's lock guards the fields below.
 
 	activations  map[uint32]*activation // by collection number
 	orphanCursor []byte                 // the last index entry that OrphanRemovals has examined
@@ -23,10 +23,10 @@ type Promises struct {
 	pendingEscrow map[schema.PendingEscrow]clock.Vector
 }
 
-// Promises returns the promises of the core.
+// Promises returns the core's constraint enforcement.
 func (c *Core) Promises() *Promises { return &c.promises }
 
-// Promises returns the promises of the current core.
+// Promises calls Core.Promises on the current core.
 func (f *Fabric) Promises() *Promises { return &f.Core().promises }
 
 // load reads the ownership table. The core has loaded its schema before.

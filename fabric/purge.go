@@ -12,11 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Purge is one pass that deletes what this location has of closed data subjects. It never waits: the caller makes a new pass later for the
-// subjects that are not done. Deleted data stays in the store's files until the store purges them.
+// Purge is one pass that deletes this location's data of closed data subjects: persons who were erased or moved to another region.
+// It never waits: the caller makes a new pass later for the subjects that are not done.
+// Deleted data stays in the store's files until the store purges them.
 type Purge struct {
 	Done     []string // the subjects of which the pass has left nothing
-	WaitsFor string   // what one of the others waits for
+	WaitsFor string   // why one of the remaining subjects is not done
 
 	erasure Erasure
 	sweep   sweep
@@ -28,7 +29,7 @@ type Purge struct {
 // those that have moved, whose events subscribers may not have read yet.
 func (e Erasure) Sweep() *Purge { return &Purge{erasure: e} }
 
-// Purge returns a pass that also deletes hidden state and cuts the history. The first pass for a subject notes where to cut, so all its
+// Purge returns a pass that also deletes tombstones and truncates (cuts) the log. The first pass for a subject notes where to cut, so all its
 // Removals must be applied here by then, also to materialized queries. Passes read little until the cut is due.
 func (e Erasure) Purge() *Purge { return &Purge{erasure: e, sweep: sweep{final: true}} }
 
@@ -46,7 +47,7 @@ func (p *Purge) Run(ctx context.Context, f *Fabric) error {
 	return nil
 }
 
-// Step does a bounded round in the open group, which must hold nothing else.
+// Step does a bounded round in the open group commit, which must hold nothing else.
 func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	if err := c.usable(); err != nil {
 		return false, err
@@ -185,7 +186,7 @@ func (p *Purge) cutHistory() error {
 	return nil
 }
 
-// purgeMark is a record of this location that says how far the history can hold a subject. It is taken twice: once the first
+// purgeMark is a local record of the log position up to which entries may hold a subject's data. It is taken twice: once the first
 // vector is stable, the entries that other members wrote concurrently are here too.
 type purgeMark struct {
 	self   clock.Origin // the mark is void for another incarnation

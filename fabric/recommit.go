@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// Recommit commits again the transactions of an ended incarnation that no other location has, in the order of EachUnsent. Each
-// becomes one new transaction with all declared constraints checked, or is stored whole among the conflicts.
+// Recommit commits again the transactions that this location had not replicated when its previous incarnation (membership in the
+// fabric) ended, for example by an eviction. The caller passes them in the order of EachUnsent.
+// Each becomes one new transaction with all declared constraints checked, or is stored whole among the conflicts.
 //
 // A transaction is committed if every path that it wrote still holds the value that it saw. Where that value is unknown, the
 // document must be unchanged. Commutative operations (counters, sets, extremes), points and messages need only their document
@@ -28,7 +29,7 @@ type Recommit struct {
 	Fabric *Fabric
 	// Own reports whether a collection belongs to the system.
 	Own func(collection string) bool
-	// Dropped counts the documents, messages and points that were left out because their data subjects are closed.
+	// Dropped counts the documents, messages and points that were left out because their data subjects have moved or were erased.
 	Dropped int
 	// redone holds the documents that only this run has written since the old incarnation saw them. The value is the stamp of the
 	// newest such write.

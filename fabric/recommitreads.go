@@ -19,7 +19,7 @@ import (
 // DIGEST is a hash of the content before the transaction, 0 for an absent document. An empty KEY stands for a scan.
 const readsKey = "reads"
 
-// strongRead is one item of that list.
+// strongRead is one item of the list under readsKey.
 type strongRead struct {
 	documentID
 	digest int64
@@ -27,7 +27,7 @@ type strongRead struct {
 
 func contentDigest(text []byte) int64 { return int64(xxhash.Sum64(text)>>12 | 1) } // exact as a JSON number
 
-// logReads adds the list to a transaction. A write that changes a document without a precondition depends on nothing, unless the
+// logReads adds the list of strong reads to a transaction. A write that changes a document without a precondition depends on nothing, unless the
 // transaction is interactive.
 func logReads(p *Prepared, t *Transaction) {
 	if len(p.Body) == 0 || len(p.needs.resources) == 0 || p.Lacks() {

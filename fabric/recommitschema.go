@@ -12,7 +12,7 @@ import (
 
 const notRepeated = "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted"
 
-// redeclare repeats a schema change that only an ended incarnation had: a new collection or a new index. An existing one with
+// redeclare repeats a schema change that an ended incarnation had not replicated (see Recommit): a new collection or a new index. An existing one with
 // that name stays. Other changes are refused, because they affect what others have written since. Promises (declared constraints)
 // are refused too, because that incarnation owned them.
 func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {

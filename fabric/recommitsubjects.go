@@ -9,13 +9,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// WritesSubjectRecord reports whether a log entry is a step of a move or an erasure. Such an entry is never salvaged: the
+// WritesSubjectRecord reports whether a log entry is a step in moving or erasing a data subject (a person). It is never recommitted: the
 // remaining members take the step again, and may decide otherwise.
 func WritesSubjectRecord(changes []codec.Change) bool {
 	return slices.ContainsFunc(changes, func(ch codec.Change) bool { return ch.Collection == SubjectsCollection })
 }
 
-// subjectFilter takes the writes to closed data subjects out of an unsent transaction.
+// subjectFilter takes the writes to closed (moved or erased) data subjects out of a transaction that Recommit replays.
 type subjectFilter struct {
 	fabric  *Fabric
 	view    *View
@@ -35,7 +35,7 @@ func (s *subjectFilter) closed(key string) bool {
 	return false
 }
 
-// apply filters a transaction. If it loses a document that it wrote or depended on, the rest cannot be committed.
+// apply filters a transaction. If a document that the transaction wrote or read belongs to a closed subject, the rest cannot be committed.
 func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty bool) {
 	old.docs = slices.DeleteFunc(old.docs, func(d *unsentDocument) bool { return s.closed(d.key) })
 	documents := s.dropped

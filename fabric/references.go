@@ -191,8 +191,8 @@ func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
 	return nil
 }
 
-// entryGuard returns the guard of an index entry. All references to one document share a guard, so that its removal conflicts
-// with a transaction that adds the first reference.
+// entryGuard returns the guard (the hash for conflict detection) of an index entry. All references to one document share a guard, so that
+// its removal conflicts with a transaction that adds the first reference.
 func entryGuard(x *schema.Index, key []byte) uint64 {
 	switch {
 	case x.Unique:
@@ -239,7 +239,7 @@ func (m *merging) merged(dkey []byte) *crdt.Document {
 	return m.visibility.nodes[string(dkey)].doc
 }
 
-// canFoldRemoved reports whether a removed document of a referenced collection may be folded. Under the parent rule, everything
+// canFoldRemoved reports whether a removed document of a referenced collection may lose its tombstone. Under the parent rule (see visibility), everything
 // that this location had applied when the document was hidden must be stable, or a reference that retains it could still
 // arrive. Under the child rule its orphans must be gone, because the document names the location that removes them.
 func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
@@ -248,7 +248,7 @@ func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 		return false, nil
 	}
 	if !d.collection.Retains() {
-		return withoutOrphans(c, d)
+		return hasNoOrphans(c, d)
 	}
 	hkey := c.keys.Hidden(d.collection.Number, d.key)
 	data, found, err := c.db.Get(hkey)
@@ -270,7 +270,7 @@ func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 	return false, c.quietly(&sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number(), Puts: []sequencer.Put{{Key: hkey, Value: codec.AppendVector(nil, applied)}}})
 }
 
-func withoutOrphans(c *Core, d *writing) (bool, error) {
+func hasNoOrphans(c *Core, d *writing) (bool, error) {
 	for _, f := range d.collection.ReferencedBy {
 		for _, form := range f.Forms(d.key) {
 			prefix := value.AppendKey(c.keys.OrphanSpace(f.Index.Number), form)

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Report is what only the machine that runs a fabric knows of it. It travels as JSON to those that follow the fabric.
+// Report is the in-memory status of a running fabric. It is sent as JSON to the machines that follow the fabric as read-only replicas.
 type Report struct {
 	// Self, Line and Vector name the copy of the fabric and the entries for which Stable and Watermark hold.
 	Self      clock.Origin
@@ -24,7 +24,7 @@ type Report struct {
 	Unmarked        string           // the text of Fabric.Unmarked
 }
 
-// mirroredGate names the refusal of the running fabric in the gate of a followed one.
+// mirroredGate is the name under which a replica records why the running fabric refuses writes.
 const mirroredGate = "mirrored"
 
 // ReportOf returns the report of a fabric.

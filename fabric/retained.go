@@ -3,9 +3,10 @@ package fabric
 import "github.com/selvedge-db/selvedge/value"
 
 const (
-	// RetainsOption in CollectionSpec.Extra marks a collection of retained messages. A user's collection with such a name has rights of its own.
+	// RetainsOption in CollectionSpec.Extra marks a collection that holds the retained (last) message of each key of a stream.
+	// A user's collection that merely has such a name lacks the option, and has permissions of its own.
 	RetainsOption = "retains"
-	// RetainedCopy is the member of its documents that encodes the whole message, and that subscribers get.
+	// RetainedCopy is the field of such a document that holds the encoded message as subscribers receive it.
 	RetainedCopy = "message"
 )
 

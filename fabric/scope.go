@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// SubjectsCollection has the records of a region's data subjects that are moving, have moved or were erased.
+// SubjectsCollection has the records of a region's data subjects (persons) that are moving, have moved or were erased.
 const SubjectsCollection = "_system.subjects"
 
 // The failures that concern regions.
@@ -20,10 +20,10 @@ const (
 	SubjectErased Code = "subject-erased"
 )
 
-// Scope says which region a fabric is. It is zero for a fabric that is no region.
+// Scope says which region a fabric is. It is zero for a fabric that is not a region.
 type Scope struct {
 	Region string
-	Parent func() *Fabric // this machine's copy, which may be followed; it returns nil while there is none
+	Parent func() *Fabric // returns this machine's copy of the parent fabric, which may be a read-only replica, or nil while there is none
 }
 
 // CheckSubject fails if the data subject of a key is moving, has moved or was erased in a view of the region.
@@ -34,7 +34,7 @@ func (s Scope) CheckSubject(v *View, key string) error {
 		return nil
 	}
 	reader := v.reader
-	if v.tx != nil { // a strong transaction must not fetch the home of the record
+	if v.tx != nil { // a strong transaction must not acquire ownership of the record
 		reader = v.tx.reader.Base()
 	}
 	record, _, err := reader.Get(v.core.keys.Document(nil, records.Number, region.RecordKey(subject)))
@@ -55,7 +55,7 @@ func subjectIn(name, key string) (subject string, ok bool) {
 	return region.SubjectOf(key)
 }
 
-// subjectRefusal returns the error for a subject with a stored record, or nil if the subject is open.
+// subjectRefusal returns the error for a subject with a stored record, or nil if the subject's data may be used.
 func subjectRefusal(record []byte) *Error {
 	if record == nil || codec.RecordHidden(record) {
 		return nil

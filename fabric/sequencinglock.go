@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// sequencingLock guards the sequencing side of a core. Core.Durable needs only the inner lock, which is free while the store applies
-// a group. That is the longest step of a group, and the callers of the previous one get their answers during it.
+// sequencingLock lets one goroutine at a time build a core's group commit. Core.Durable needs only the inner lock, which is free while the store applies
+// a group. That is the longest step of a group, and the commits of the previous group are acknowledged meanwhile.
 type sequencingLock struct{ outer, inner sync.Mutex }
 
 func (l *sequencingLock) Lock() {

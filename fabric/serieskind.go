@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// seriesKind is the kind of time series.
+// seriesKind implements collectionKind for time series.
 type seriesKind struct{}
 
 func (seriesKind) declare(spec *CollectionSpec) error {
@@ -145,7 +145,7 @@ func (seriesKind) each(v *View, c *schema.Collection, _ string, _ bool, visit fu
 	return p.EachText(func(text []byte) bool { return visit(Document{Collection: c.Name, Text: text}) })
 }
 
-// digest sums the points that a collection shows at the time of the view. It ignores stamps, because points lose them.
+// digest sums the points that a collection shows at the time of the view. It ignores stamps, because compaction discards them.
 func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (uint64, error) {
 	if c.Series == nil {
 		return 0, nil
@@ -154,7 +154,7 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	if err != nil {
 		return 0, err
 	}
-	var closed points.Selector // members erase the points of closed subjects at different times
+	var closed points.Selector // members erase the points of moved or erased data subjects at different times
 	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	if v.core.region != "" {
 		closed = func(text string) bool { return isClosedSubject(records.stateOfKey(text)) }

@@ -20,7 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamKind is the kind of streams of messages. Messages are not documents: nothing is written by key, and they are read in
+// streamKind implements collectionKind for streams. Messages are not documents: nothing is written by key, and they are read in
 // order.
 type streamKind struct{}
 
@@ -43,7 +43,7 @@ func checkRetention(name string, d time.Duration) error {
 	return nil
 }
 
-// maxClockOffsetMs exceeds the offset between any two clocks, because a location stops writing beyond its limit.
+// maxClockOffsetMs exceeds the offset between any two clocks, because a location stops writing when its clock is too far off.
 const maxClockOffsetMs = 60_000
 
 // StreamChange changes the declaration of a stream. A nil field leaves its setting unchanged.
@@ -225,7 +225,7 @@ const (
 	streamRoundBytes     = 8 << 20 // approximate limit on what one round reads of a stream
 )
 
-// streamPass is the progress of one upkeep pass over all streams. They share it, so that an idle stream needs no state.
+// streamPass is the progress of one upkeep pass over all streams. The streams share it, so that an idle stream needs no state.
 type streamPass struct {
 	began           int64             // wall ms
 	next            uint32            // number of the next stream; 0 between passes
@@ -268,7 +268,7 @@ func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	return pass.next != 0, nil
 }
 
-// retentionRound is one round of upkeep of one stream.
+// retentionRound deletes a bounded range of expired or truncated messages of one stream.
 type retentionRound struct {
 	core           *Core
 	coll           *schema.Collection

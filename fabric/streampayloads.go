@@ -20,7 +20,7 @@ import (
 // messages are logged in the older form and stay in the log until all locations have them.
 func learnStrippable(f *Fabric) {
 	core := f.Core()
-	if core.streams.strippable.Load() || !sharesStreams(f) || f.FeatureLevel() < feature.Strippable {
+	if core.streams.strippable.Load() || !hasReplicatedStreams(f) || f.FeatureLevel() < feature.Strippable {
 		return
 	}
 	_ = f.pipeline.group(func(core *Core, _ int64) []ack {
@@ -35,8 +35,8 @@ func learnStrippable(f *Fabric) {
 	})
 }
 
-// sharesStreams reports whether the fabric has a stream that is not local.
-func sharesStreams(f *Fabric) bool {
+// hasReplicatedStreams reports whether the fabric has a stream that is not local.
+func hasReplicatedStreams(f *Fabric) bool {
 	for _, c := range f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt) {
 		if !c.Local {
 			return true

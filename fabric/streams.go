@@ -35,7 +35,7 @@ type Streams struct {
 	// strippable is set once every member reads log entries whose messages can be stripped.
 	strippable atomic.Bool
 
-	// Only the sequencing side uses the fields below.
+	// The sequencer's lock guards the fields below.
 
 	tails   map[uint32]messages.Tail // the ends of the streams that were published to since the start
 	arrived []uint32                 // streams that the open group commit has published to or dropped

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
 
-// TableID names a state table. Its constructor decides whether the table replicates, and with which owner it is deleted.
+// TableID names a state table (package state), whose key-value pairs are called cells. Its constructor decides whether the table
+// replicates, and with which owner it is deleted.
 type TableID struct {
 	Name  string // distinguishes the tables of one owner
 	scope byte   // layout.ReplicatedScope or layout.LocalScope
@@ -78,7 +79,7 @@ func (id TableID) recordKey(keys layout.Keys) []byte {
 	return id.append(keys.Space(nil, layout.Tables))
 }
 
-// tableHashBytes is how much of the hash of an id the key of each cell has.
+// tableHashBytes is the length of the hashed TableID in the key of each cell.
 const tableHashBytes = 12
 
 // cellSpace returns the prefix of the table's cells. A hash keeps it short, and needs no lookup at other locations. It is cryptographic

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// tableReader reads the cells of one table. It keeps its iterators until the view closes: opening one costs more than a
+// tableReader reads the cells (key-value pairs) of one state table. It keeps its iterators until the view closes: opening one costs more than a
 // short scan, and reads in key order continue in the blocks that an iterator has loaded.
 type tableReader struct {
 	store        kv.Reader

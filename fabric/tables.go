@@ -30,10 +30,10 @@ type Tables struct {
 	cache       *state.Cache
 	replicates  atomic.Bool   // every member has feature.Cells
 	run         func() string // names the owner of this core's scratch tables
-	scratches   atomic.Uint64 // how many of them were named
+	scratches   atomic.Uint64 // counts the calls of NewScratch
 	collections atomic.Pointer[collectionSet]
 
-	// Only the sequencing side uses the fields below.
+	// The sequencer's lock guards the fields below.
 
 	levelStored bool   // the store has layout.StateCells
 	unstripped  []byte // a lower bound of the keys in layout.Stripping; nil if there are none
@@ -117,7 +117,7 @@ func decodeTableSize(data []byte) (int64, error) {
 	return int64(r.Uvarint()), r.Done()
 }
 
-// Each visits the stored tables that have the owner of prefix and a name that begins with its name, until visit returns false.
+// Each visits the stored tables with the same owner as prefix whose names begin with prefix.Name, until visit returns false.
 func (ts *Tables) Each(v *View, prefix TableID, visit func(id TableID, bytes int64) bool) error {
 	space := prefix.recordKey(ts.core.keys)
 	return eachTable(v.Ground().Unnoted, space, layout.End(space), func(id TableID, size int64) (bool, error) { return visit(id, size), nil })
@@ -161,7 +161,7 @@ func (ts *Tables) collectionsOf(s *schema.Schema) *collectionSet {
 	return set
 }
 
-// ownerExists reports whether a state of the fabric still has an owner.
+// ownerExists reports whether the subscription, collection or Core that owns a table still exists.
 func (ts *Tables) ownerExists(r kv.Reader, s *schema.Schema, o tableOwner) (bool, error) {
 	switch o.kind {
 	case ownedByRun:

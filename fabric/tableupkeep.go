@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	sweepEveryMs    = 1000    // between two looks for tables without an owner
+	sweepEveryMs    = 1000    // between two searches for state tables without an owner
 	stripRoundBytes = 8 << 20 // of log records that one round reads
 )
 
-// tableSweep is the progress of the search for tables whose owner is gone.
+// tableSweep is the progress of the search for state tables whose owner, such as a subscription or a collection, is gone.
 type tableSweep struct {
 	cursor []byte // the record at which it continues; nil at the beginning
 	lastMs int64  // wall time of the last round
@@ -21,10 +21,10 @@ type tableSweep struct {
 	gone, goneBefore map[tableOwner]clock.Vector
 }
 
-// upkeep does a bounded round in the open group commit, and reports whether more is waiting.
+// upkeep does a bounded round of garbage collection in the open group commit, and reports whether more is waiting.
 func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 	c := ts.core
-	// It reads the store, which must show all that is sequenced. A fabric that awaits a snapshot has local tables, but not yet their owners.
+	// The round reads the store, which must show all that is sequenced. A fabric that awaits a snapshot has local tables, but not yet their owners.
 	if len(c.openLog) > 0 || c.cut || c.Self() == 0 {
 		return false, nil
 	}
@@ -38,7 +38,8 @@ func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 	return more || again, err
 }
 
-// stripLog removes the cells from the log entries that every member has. The history would otherwise keep each version of each cell.
+// stripLog removes the cells (keys and values of tables) from the log entries that every member has. The history would otherwise keep each
+// version of each cell.
 func (ts *Tables) stripLog() (more bool, err error) {
 	if ts.unstripped == nil {
 		return false, nil
@@ -96,7 +97,7 @@ func (ts *Tables) deleteOwnerless(wallMs int64) (more bool, err error) {
 			return false, nil
 		}
 		exists, err := ts.ownerExists(c.db, c.schema, id.owner)
-		if err == nil && !exists && ts.goneForGood(id.owner) {
+		if err == nil && !exists && ts.ownerRemovalIsStable(id.owner) {
 			work.Writers = append(work.Writers, ts.deletion(id))
 		}
 		return true, err
@@ -110,8 +111,8 @@ func (ts *Tables) deleteOwnerless(wallMs int64) (more bool, err error) {
 	return more, c.quietly(&work)
 }
 
-// goneForGood reports whether the removal of a missing owner is stable. Until then an eviction can undo it.
-func (ts *Tables) goneForGood(o tableOwner) bool {
+// ownerRemovalIsStable reports whether the removal of a missing owner has reached every member. Until then an eviction can undo it.
+func (ts *Tables) ownerRemovalIsStable(o tableOwner) bool {
 	if o.local() {
 		return true
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// CellsWrite changes a state table as part of a Transaction. A replicated table needs a PartitionWrite of its subscription in the same transaction.
+// CellsWrite changes the cells (key-value pairs) of a state table as part of a Transaction.
+// A replicated table needs a PartitionWrite of its subscription in the same transaction.
 // If the owner of the table is gone, even a write without changes fails, because the writer may have read a deleted table.
 type CellsWrite struct {
 	Table   TableID
@@ -117,7 +118,7 @@ func (ts *Tables) checkReplicated(t *Transaction, id TableID) *Error {
 	return nil
 }
 
-// dropIfStored deletes a local table with a transaction. It looks first, since each range deletion slows down reads for a while.
+// dropIfStored deletes a local table with a transaction. It checks first that the table exists, since each range deletion slows down reads for a while.
 func (ts *Tables) dropIfStored(p *Prepared, id TableID) *Error {
 	_, stored, err := ts.core.db.Get(id.recordKey(ts.core.keys))
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // A commit stores its trace context with the messages and events that it publishes. One transaction can do the work of several traces,
 // as when a function handles a batch. So each write has a cause, and the commit has a span in the trace of each cause.
 
-// cause is 0 for the span in the context of the commit, and counts from 1 the spans that were passed to Tx.CausedBy.
+// cause identifies the span that caused a write: 0 is the span in the commit's context, and n the nth span passed to Tx.CausedBy.
 type cause int32
 
 // commitSpans has the spans of a commit by cause. It is nil if the commit is not traced.

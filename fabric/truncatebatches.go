@@ -9,11 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// truncateBatch keeps the transactions of a truncation small, so that other writers get their turns.
+// truncateBatch keeps the transactions of a truncation small, so that other writers are not blocked for long.
 const truncateBatch = 500
 
 // truncation removes the documents of a collection in many transactions, in key order. It serves collections whose constraints or
-// events apply to each document, and those that are too large for one step.
+// events apply to each document, and those that are too large for one transaction.
 type truncation struct {
 	pipeline *commitPipeline
 	name     string

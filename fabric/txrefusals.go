@@ -18,8 +18,8 @@ type Refusals []*Error
 // means that the transaction has lost a race with another.
 const maxRefusals = 5
 
-// promiseKind maps an error code to one code for each kind of constraint. It returns "" for errors that no deferred check causes.
-func promiseKind(code Code) Code {
+// constraintKind maps an error code to one code for each kind of constraint. It returns "" for errors that no deferred check causes.
+func constraintKind(code Code) Code {
 	switch code {
 	case StillReferenced:
 		return ReferenceMissing
@@ -32,7 +32,7 @@ func promiseKind(code Code) Code {
 // Add records the error of a commit, and reports whether another run can find the write that caused it.
 func (r *Refusals) Add(err error) bool {
 	var e *Error
-	if !errors.As(err, &e) || promiseKind(e.Code) == "" {
+	if !errors.As(err, &e) || constraintKind(e.Code) == "" {
 		return false
 	}
 	*r = append(*r, e)
@@ -43,7 +43,7 @@ func (r *Refusals) Add(err error) bool {
 // count returns how many refusals have the same kind as code, how many of those are in the collection, and how many of those have the key.
 func (r *Refusals) count(code Code, collection, key string) (ofKind, ofCollection, ofDocument int) {
 	for _, e := range *r {
-		if promiseKind(e.Code) != promiseKind(code) {
+		if constraintKind(e.Code) != constraintKind(code) {
 			continue
 		}
 		if ofKind++; e.Collection == collection {
@@ -64,14 +64,14 @@ func (r *Refusals) CheckIn(t *Tx) {
 
 // defers reports whether the error of an immediate check is left to the commit. A nil receiver defers nothing.
 func (r *Refusals) defers(err error, d *writing, generated bool) bool {
-	if r == nil || promiseKind(CodeOf(err)) == "" {
+	if r == nil || constraintKind(CodeOf(err)) == "" {
 		return false
 	}
 	ofKind, ofCollection, ofDocument := r.count(CodeOf(err), d.collection.Name, d.key)
 	return ofKind < 3 && ofCollection < 2 && ofDocument == 0 && (ofCollection == 0 || !generated)
 }
 
-// CheckWrites returns the error with which a promise would refuse the commit, judged by what this location knows. It commits nothing.
+// CheckWrites returns the error with which a constraint would refuse the commit, judged by what this location knows. It commits nothing.
 func (t *Tx) CheckWrites() error {
 	defer func(before txChecks) { t.checks = before }(t.checks)
 	t.checks.immediate = true

@@ -14,7 +14,7 @@ const (
 	idleAloneInterval = 10 * time.Minute // replaces idleInterval in a fabric without other members
 )
 
-// upkeepLoop runs upkeep and renews the clock's ceiling (the durable upper bound of its stamps): often while the fabric is in use,
+// upkeepLoop runs background maintenance and renews the clock's ceiling (the durable upper bound of its stamps): often while the fabric is in use,
 // rarely while it is idle. An idle fabric has a round only when the ceiling is due. Without other members it renews nothing,
 // because no peer waits for its vouched time (the time up to which its log is complete) and the next commit renews the ceiling itself.
 func (f *Fabric) upkeepLoop(ctx context.Context) {
@@ -32,7 +32,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 			core.promises.owners.notify()
 		}
 		learnStrippable(f)
-		f.Core().tables.Replicates() // the round stores a first yes
+		f.Core().tables.Replicates() // refreshes the flag, which the round persists once it is true
 		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%idleRenew == 0
 		for more := true; more && ctx.Err() == nil; {
 			more = f.upkeepRound(renew)
@@ -45,7 +45,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 }
 
 // waitForRound waits for the next upkeep round; interval is 0 for an active fabric. New activity ends an idle wait. A store snapshot that is held
-// for readers to share shortens a long one, because it must be dropped soon. It returns false when ctx ends.
+// for readers to share shortens a long wait, because the snapshot must be dropped soon. It returns false when ctx ends.
 func waitForRound(ctx context.Context, f *Fabric, interval time.Duration) bool {
 	wait, resumed, snapshotHeld := upkeepInterval, (chan struct{})(nil), (<-chan struct{})(nil)
 	if interval > 0 {

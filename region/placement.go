@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// MaxShards bounds the shards of a collection. Each has its own heartbeats and upkeep, even when idle.
+// MaxShards bounds the shards of a collection. Each has its own heartbeats and background work, even when idle.
 const MaxShards = 64
 
 // KeyField is the placing field that stands for the key of a document, an entry or a message.
@@ -25,7 +25,7 @@ const KeyField = "_key"
 // Its errors about rows quote no key or value, because they may reach the log of a location outside the region.
 type Placement struct {
 	By      string   `json:"by,omitempty"`      // the field that holds a region or a regional key
-	Here    []string `json:"here,omitempty"`    // the first of these that has the receiving location
+	Here    []string `json:"here,omitempty"`    // regions; a row goes to the first that includes the location that receives the write
 	ShardBy string   `json:"shardBy,omitempty"` // the field whose hash chooses a shard
 	Shards  int      `json:"shards,omitempty"`
 

@@ -3,7 +3,7 @@
 // A region is a hidden child of a fabric, held by some of that fabric's locations. The key of a regional row begins with
 // its region, so routing needs no directory:
 //
-//	eu:ana        a data subject
+//	eu:ana        a data subject: a person, whose rows are moved or erased together
 //	eu:ana:0k3f   a row that is filed under it
 package region
 

@@ -1,4 +1,4 @@
-// Package fabrictest lets tests follow a fabric without a second machine.
+// Package fabrictest lets tests open a read-only replica of a fabric (fabric.Followers) without a second machine.
 package fabrictest
 
 import (

@@ -30,7 +30,7 @@ type Selection struct {
 
 const (
 	fanout = 16 // the batches of a leaf, and the children of any other span
-	// A leaf is remembered only if it has so many messages or bytes. That bounds both the memory and what a count has to read.
+	// A leaf is remembered only if it has at least this many messages or bytes. That bounds both the memory and what a count has to read.
 	heavyMessages = 256
 	heavyBytes    = 256 << 10
 )
@@ -54,8 +54,8 @@ func (s span) end() uint64 { return s.from + s.size }
 
 type summary struct {
 	origins []originSummary
-	counted bool // else it has only times
-	head    Head // when it was counted
+	counted bool // origins has the message counts, and not only the times
+	head    Head // the stream's head at the time of the count
 }
 
 type originSummary struct {
@@ -85,7 +85,7 @@ func (s *Selection) has(o clock.Origin, t clock.Time) bool {
 	return (s.Origin == 0 || s.Origin == o) && t > s.After.At(o)
 }
 
-// intact reports whether upkeep has deleted nothing of a span.
+// intact reports whether retention and compaction have deleted nothing of a span.
 func (h *Head) intact(s span) bool {
 	return s.from >= h.First && (h.Since == 0 || s.from > h.Compacted.Number)
 }
@@ -125,7 +125,7 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 	return w.counts, w.err
 }
 
-// survey learns the times of the spans without reading messages, so that the first count skips those that are handled.
+// survey learns the times of the spans without reading messages, so that the first count skips the spans that Selection.After covers.
 func (c *Counter) survey(r kv.Reader, end uint64) error {
 	found := map[span]*summary{}
 	err := c.Log.Stamps(r, func(stamp clock.Stamp, number uint64) bool {
@@ -146,7 +146,7 @@ func (c *Counter) survey(r kv.Reader, end uint64) error {
 	return err
 }
 
-// countWalk is one count. It visits spans in ascending order.
+// countWalk is the state of one call of Count. It visits spans in ascending order.
 type countWalk struct {
 	*Counter
 	reader     kv.Reader

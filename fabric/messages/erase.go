@@ -11,7 +11,7 @@ import (
 func (l Log) BatchSpace() []byte { return l.key(byNumber) }
 
 // Erase deletes the messages of a record that a function selects, and returns how many. The others keep their indexes. A tombstone
-// stands for the original batch in digests, so they agree while some locations have erased and others have not.
+// stands for the original batch in digests, so digests agree while some locations have erased and others have not.
 func (c *Compaction) Erase(b *Batch, selects func(*codec.Message) bool) (int, error) {
 	var list []codec.Message
 	var erased []int

@@ -6,7 +6,7 @@
 //	+---+------------+-----------------------------------------------------------------+
 //	| b | number u64 | time of arrival u64 (Unix ms), stamp, batch (codec/messages.go) |
 //	| s | stamp      | number u64                                                      |
-//	| h |            | head: what upkeep has done                                      |
+//	| h |            | head: progress of retention and compaction                      |
 //	| k | ...        | the last message of each key, see Compaction                    |
 //	| x | stamp      | hash u64 of a batch that is gone, see Tombstone                 |
 //	+---+------------+-----------------------------------------------------------------+
@@ -114,7 +114,7 @@ func (a PendingBatch) Number(n uint64, wallMs int64) {
 	binary.BigEndian.PutUint64(a.batch.Value, uint64(wallMs))
 }
 
-// Head records the progress of upkeep in a stream.
+// Head records the progress of retention, truncation and compaction in a stream.
 type Head struct {
 	First uint64      // batches before this one are gone
 	Swept clock.Stamp // batches that the truncation with this stamp removes are gone
@@ -132,7 +132,7 @@ type EmptyHorizon struct {
 	Before uint64
 }
 
-// Head reads the head. It is zero before upkeep has done anything.
+// Head reads the head. It is zero if none is stored yet.
 func (l Log) Head(r kv.Reader) (h Head, err error) {
 	key := l.key(headSpace)
 	data, found, err := r.Get(key)

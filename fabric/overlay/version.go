@@ -6,7 +6,7 @@ type Version struct {
 	bytes int
 }
 
-// Version returns an immutable picture of the tree as it is now.
+// Version returns an immutable snapshot of the tree as it is now.
 func (t *Tree) Version() Version { return Version{t.picture(), t.bytes} }
 
 // Restore undoes the changes since a version.

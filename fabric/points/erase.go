@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Selector selects the series that have a certain text among the values that name them.
+// Selector is called with each string among the key values of a series. The series is selected if any call returns true.
 type Selector func(text string) bool
 
 func (s Selector) has(name []byte) bool {

@@ -1,7 +1,8 @@
 // Package regionschema copies the definitions of placed collections between a parent fabric and one of its regions.
 //
+// A placed collection stores its rows in regions, which are child fabrics. A scope is the parent or one region.
 // Every member copies each setting to the scope that has an older version of it. It does so in both directions, because an eviction
-// can take a change from the parent that a region has kept. Owners, escrow and the activation of promises stay in their scope, so
+// can make the parent lose a change that a region has kept. Owners, escrow and the activation of constraints stay in their scope, so
 // nothing that derives from rows reaches the parent.
 package regionschema
 
@@ -17,12 +18,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// ToRegion returns the change that brings a region up to the parent, or nil if it lacks nothing.
+// ToRegion returns the change that copies the parent's newer settings to a region, or nil if there are none.
 func ToRegion(parent, region *schema.Schema, name string) fabric.SchemaChange {
 	return changeOf(parent, region, func(d *schema.Definition) bool { return !d.Dropped && d.Placement.Includes(name) })
 }
 
-// ToParent returns the change that brings the parent up to a region, or nil if it lacks nothing.
+// ToParent returns the change that copies a region's newer settings to the parent, or nil if there are none.
 func ToParent(parent, region *schema.Schema) fabric.SchemaChange {
 	return changeOf(region, parent, func(*schema.Definition) bool { return true })
 }
@@ -62,7 +63,7 @@ type Copier struct {
 	current atomic.Pointer[schemas] // the last state in which the region lacked nothing
 }
 
-// New returns the copier of a regional fabric, which may be a followed one.
+// New returns the copier of a regional fabric, which may be a read-only replica.
 func New(region *fabric.Fabric, clock env.Clock) *Copier {
 	return &Copier{region: region, clock: clock}
 }
@@ -77,7 +78,7 @@ func (c *Copier) state() (*fabric.Fabric, schemas) {
 }
 
 // Sync returns when the region has all definitions that the parent had at the call. If this machine cannot write the region, it
-// waits a short time for another one's copy. It does nothing while either fabric is still being copied to this location.
+// waits a short time for the machine that runs the region to copy them. It does nothing while either fabric is still being copied to this location.
 func (c *Copier) Sync(ctx context.Context) error {
 	parent, now := c.state()
 	if last := c.current.Load(); parent == nil || last != nil && *last == now {

@@ -27,14 +27,14 @@ const (
 	Config    = "_config"
 	Audit     = "_audit"
 
-	TenantNames = "_system.tenantnames" // the location with the home of a name may create the tenant
+	TenantNames = "_system.tenantnames" // the location that owns a name's document may create the tenant
 )
 
 // The system collections that any fabric can have. Package fabric, which is below this one, repeats the names that it needs.
 const (
 	Schema          = "_schema"
 	LocalSchema     = "_schema_local"
-	Owners          = "_owners"       // homes of strong documents and unique values
+	Owners          = "_owners"       // the owning locations of strong documents and unique values
 	Slices          = "_slices"       // partitions of global subscriptions
 	Materialized    = "_materialized" // definitions; it is also the prefix of the collections with their state
 	Pipelines       = "_pipelines"
@@ -50,11 +50,11 @@ const (
 
 	MQTTClients = "_system.mqttclients" // when each client last connected to each location
 
-	Application = "_system.application" // the lock of applies, the applied version and the checkpoints of migrations
+	Application = "_system.application" // the deployment lock, the applied version and the checkpoints of migrations
 	AppliedData = "_system.applieddata" // the applied definition and the seeded keys; written only under that lock
 	Site        = "_system.site"        // static files
-	EndUsers    = "_system.endusers"    // trusted token issuers and the limits of subjects
-	Revocations = "_system.revocations" // subjects whose earlier tickets are refused
+	EndUsers    = "_system.endusers"    // trusted token issuers and the limits of end users
+	Revocations = "_system.revocations" // end users whose earlier tickets (signed credentials) are refused
 
 	Subjects      = "_system.subjects"      // the data subjects of a region that are moving, have moved or were erased
 	Confirmations = "_system.confirmations" // which members of a region have purged an erased data subject
@@ -68,7 +68,7 @@ type collection struct {
 	visible          bool   // verbs and queries may read it
 	local            bool   // it does not replicate
 	expires          bool   // its documents can expire
-	strong           bool   // each document has one writer (its home), at first the fabric's anchor
+	strong           bool   // each document has one owning location, at first the one that decides on membership
 	noModel          bool   // released versions created it with an empty Model
 	level            uint32 // the feature level that all members need before it is created
 	createdElsewhere bool   // Ensure does not create it: package fabric or a verb does

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// openParent opens the snapshot from which a region reads global collections. It returns nil for a fabric that is no region.
+// openParent opens the snapshot from which a region reads global collections. It returns nil if the fabric is not a region.
 func (s *Store) openParent() (*Snapshot, error) {
 	if s.fabric.Scope.Parent == nil {
 		return nil, nil

@@ -14,13 +14,13 @@ import (
 type Schema struct {
 	byName   *btreemap.BTreeMap[string, nameEntry]
 	byNumber *btreemap.BTreeMap[uint32, *Collection]
-	// upkeep has the collections of byNumber that need upkeep.
+	// upkeep has the collections of byNumber that need background maintenance.
 	upkeep *btreemap.BTreeMap[uint32, *Collection]
 	// streams has the streams of byNumber.
 	streams *btreemap.BTreeMap[uint32, *Collection]
 	// references has a row for each declared reference, whether or not the collection that it names exists.
 	references *btreemap.BTreeMap[reference, *Collection]
-	// definitions has those of placed collections, by the key of the schema document.
+	// definitions has the Definition of each placed collection, by the key of the schema document.
 	definitions *btreemap.BTreeMap[string, *Definition]
 	// placed counts the collections of byNumber that have a placement.
 	placed int

@@ -17,8 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The schema document of a placed collection exists in the parent fabric and in regions, and members copy it between them. A
-// register would merge by the stamp of the copy, so a late copy of an old value would win. Its settings are a set instead:
+// The schema document of a placed collection, whose rows are stored in regions, exists in several scopes: the parent fabric and each
+// region. Locations copy it between them.
+// A last-writer-wins register would merge by the stamp of the copy, so a late copy of an old value would win. Its settings are a set instead:
 //
 //	{"name": "orders", "generation": 1,
 //	 "settings": {"VERSION NAME": "the value's JSON as text"},
@@ -145,7 +146,7 @@ func withNested(doc value.Value, group, name string, v value.Value) value.Value 
 	return doc.With(group, inner.With(name, v))
 }
 
-// Patch returns what the schema document in another scope lacks of d. to is nil if that scope has no definition.
+// Patch returns the merge patch that adds the newer settings of d to another scope's definition, to, which is nil if there is none.
 func (d *Definition) Patch(to *Definition) (patch value.Value, needed bool) {
 	if to == nil {
 		to = &Definition{}

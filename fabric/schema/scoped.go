@@ -9,11 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Some options of a placed collection name origins, times or keys of one scope, and are never copied: the activation, the escrow
-// holders, and these, which replace parts of the promises in a region.
+// Some options of a placed collection are valid in only one scope (the parent fabric or one region), and are never copied: the activation,
+// the escrow holders, and the following, which override parts of the declared constraints (Promises) in a region.
 const (
 	scopedPrefix = "region:"
-	// scopedOwner has Promises.Owner. It is the region's anchor, so that members that copy concurrently choose the same one.
+	// scopedOwner has Promises.Owner. It is the region's anchor (the member that decides on membership),
+	// so that members that copy concurrently choose the same one.
 	scopedOwner = scopedPrefix + "owner"
 	// scopedSince, followed by a field, has Reference.Since.
 	scopedSince = scopedPrefix + "since:"

@@ -1,6 +1,6 @@
 // Package state has the state tables of pipelines, subscriptions and incremental queries.
 //
-// A Table is an ordered map of small cells with one writer, who works in steps:
+// A Table is an ordered map of small cells (key-value pairs) with one writer. The writer works in steps, each of which is one transaction:
 //
 //	table.Begin(reader)       // a view of the store that has the table's last commit
 //	...                       // reads and writes, until the work is done or table.Full()

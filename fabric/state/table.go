@@ -21,7 +21,7 @@ const (
 // It copies the keys and values that it is given. Reads return no error: after a failure they find nothing, and Err reports it.
 type Table struct {
 	cache       *Cache
-	owner       uint64 // of its cells in the cache
+	owner       uint64 // identifies the table's cells in the shared cache
 	reader      Reader
 	storedBytes int64 // the size of the committed cells
 	lastEntries int   // how many cells the last step has touched, as an estimate for the next one
@@ -221,7 +221,7 @@ func (s *step) dirtyEntries() []*entry {
 	return all
 }
 
-// Changes returns what has to be committed. They stay valid. The writer must not write again before Committed or Discard.
+// Changes returns what has to be committed. The result stays valid. The writer must not write again before Committed or Discard.
 func (t *Table) Changes() Changes {
 	dirty := t.dirtyEntries()
 	slices.SortFunc(dirty, func(a, b *entry) int { return strings.Compare(a.key, b.key) })
