@@ -11,7 +11,7 @@ import (
 )
 
 // Account identifies a person at an OpenID Connect provider. The client is part of it, because some providers give each client
-// other subjects.
+// a different subject for the same person.
 type Account struct{ Issuer, ClientID, Subject string }
 
 // subjectsMember is the member of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}. Addresses and names
@@ -24,7 +24,7 @@ func (a Account) member() value.Member {
 	return field(subjectsMember, value.Object(field(a.key(), value.String(a.Subject))))
 }
 
-// link refuses a guest whose user belongs to another subject, and links the user at its first sign-in.
+// link binds the guest's user to the provider account at the first sign-in. It fails if the user is bound to another account.
 func (g *Guest) link(ctx context.Context, a *Access) error {
 	a.naming.Lock()
 	defer a.naming.Unlock()
@@ -53,7 +53,7 @@ const derivedPrefixBytes = 48
 
 var derivedNameForm = regexp.MustCompile(`^_.*-[0-9a-f]{32}$`)
 
-// derivedName returns a user name for a text that cannot be one. The hash keeps texts apart that have the same readable part.
+// derivedName makes a user name from a text that is invalid or taken. The hash keeps texts apart that have the same readable part.
 func derivedName(issuer, text string) string {
 	readable, hash := nameOf(text), sha256.Sum256([]byte(issuer+" "+text))
 	readable = strings.TrimPrefix(readable[:min(len(readable), derivedPrefixBytes)], "_")

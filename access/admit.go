@@ -14,7 +14,7 @@ import (
 
 // Guest is a person whom an external identity provider has authenticated.
 type Guest struct {
-	Tenant             string // empty means the planet's root tenant
+	Tenant             string // empty means the planet's own tenant, which is that of the installation's operator
 	Name               string // the provider's name for the person, which decides the user name; empty to look the user up by e-mail address
 	Account            Account
 	Email, DisplayName string

@@ -50,7 +50,7 @@ func ParseDeviceTicket(password string) *DeviceTicket {
 	return t
 }
 
-// ticketSubject returns the subject for the attribute user, which only an administrator of the fabric can set. An integer stands for its
+// ticketSubject derives Identity.Subject from the attribute "user", which only an administrator of the fabric can set. An integer stands for its
 // digits, as it does in a topic pattern.
 func ticketSubject(attributes value.Value) string {
 	user, _ := attributes.Get("user")
@@ -83,7 +83,7 @@ func (t *DeviceTicket) Identify(a *Access) (Identity, error) {
 
 // CertificateHolder is the owner of a verified client certificate. It has the rights of a ticket that the user root has issued.
 type CertificateHolder struct {
-	Tenant  string // empty for the planet's own
+	Tenant  string // empty for the planet's own tenant
 	Scope   string // Scope.String of a scope that names roles
 	Subject string
 }
@@ -98,7 +98,7 @@ func (h *CertificateHolder) Identify(a *Access) (Identity, error) {
 }
 
 // HasTopicRoles reports whether the system fabric has a role with topic patterns. A version below feature.Topics would refuse every request
-// of its holders.
+// of a caller with such a role.
 func HasTopicRoles(system *fabric.Fabric) (found bool, err error) {
 	r := records{system: system}
 	err = r.scan(rolesCollection, "", func(doc value.Value) {

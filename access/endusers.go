@@ -10,7 +10,7 @@ import (
 // inherits nothing from a user record, and versions without end users refuse it.
 const EndUser = "(end user)"
 
-// Visitor describes an end user who has exactly the roles and attributes of a scope. The attribute user is the subject.
+// Visitor describes an end user who has exactly the roles and attributes of a scope. The attribute "user" names the person.
 type Visitor struct {
 	Tenant string
 	Scope  Scope
@@ -51,7 +51,7 @@ func (i Identity) IsTicket() bool {
 // TicketScope decodes the scope of a ticket.
 func (i Identity) TicketScope() (Scope, error) { return parseScope(i.Scope) }
 
-// Subject returns the attribute user, or "" if the scope has none.
+// Subject returns the attribute "user", or "" if the scope has none.
 func (s Scope) Subject() string { return strings.TrimPrefix(ticketSubject(s.Attributes), TicketPrefix) }
 
 // endUserMembership takes the roles and attributes from the scope alone.

@@ -90,7 +90,7 @@ func (p Plans) Get(name string) (Plan, error) {
 }
 
 // CanonicalName returns the stored spelling of a plan's name, or ErrPlanNotFound. An exact match
-// wins; otherwise case is ignored, because jsC8, the JavaScript client of the reference system, sends names in upper case. An empty name
+// wins; otherwise case is ignored, because jsC8, a JavaScript client of the compatible API, sends names in upper case. An empty name
 // means no plan.
 func (p Plans) CanonicalName(name string) (string, error) {
 	if name == "" {

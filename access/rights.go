@@ -17,7 +17,7 @@ type rolebook struct {
 	Operations policy.Operations // as in Config
 }
 
-// membership is the roles, levels and attributes of an identity in a fabric.
+// membership is the roles, levels and attributes of an identity in a fabric. It is unrelated to policy.Membership.
 type membership struct {
 	all    bool // unrestricted, in all fabrics of the tenant
 	roles  []string

@@ -81,7 +81,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 }
 
 // HasMembershipRoles reports whether the system fabric has a role with memberships. A version below feature.Applications would refuse every
-// request of its holders.
+// request of a caller with such a role.
 func HasMembershipRoles(system *fabric.Fabric) (found bool, err error) {
 	r := records{system: system}
 	err = r.scan(rolesCollection, "", func(doc value.Value) {

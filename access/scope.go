@@ -24,7 +24,7 @@ type Scope struct {
 	Fabric     string
 	Roles      []string    // nil means all the issuer's rights there
 	Attributes value.Value // an object, or null
-	Origin     string      // for Identity.Origin. It is not encoded, so that a renewed ticket has the same bearer
+	Origin     string      // for Identity.Origin. It is not encoded, so that a renewed ticket has the same Identity.Bearer
 
 	omitted []string // roles that an end user has left out of a derived ticket; their denials still apply
 }
@@ -84,7 +84,7 @@ func (a *Access) Delegate(ctx context.Context, header string, local bool, s Scop
 	if s, err = a.checkScope(id, s); err != nil {
 		return "", expires, err
 	}
-	id.Scope, id.Less = s.String(), true // Less: it may have fewer rights than its user
+	id.Scope, id.Less = s.String(), true // Less: the ticket may have fewer rights than its user
 	id.Origin = cmp.Or(s.Origin, id.Origin)
 	if len(id.Scope) > maxScopeBytes {
 		return "", expires, fmt.Errorf("%w: roles and attributes have %d bytes, at most %d", ErrBadArgument, len(id.Scope), maxScopeBytes)

@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// reserveTenantName makes this location the home of a tenant name, and returns the writes that repeat the reservation in a later commit.
-// It reserves nothing while a member is too old for strong documents, whose system collections would damage that member's store.
+// reserveTenantName writes a strong document for a tenant name: one that only a single location may write at a time. It returns the writes
+// that repeat the reservation in a later commit. It reserves nothing while a location runs a version without strong documents, whose
+// system collections would damage that location's store.
 func reserveTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
-	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for members that have not been heard
+	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for locations whose version is unknown
 	switch {
 	case feature.Lacks(system.FeatureLevel(), feature.Promises):
 		return nil, nil

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Tenant is an account of the planet: users, keys and fabrics that no other tenant sees.
+// Tenant is an account of the planet (the whole installation): users, keys and fabrics that no other tenant sees. The planet's own tenant
+// is that of the operator, and exists from the start.
 type Tenant struct {
 	Name               string
 	Email, DisplayName string
@@ -202,7 +203,7 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	if err := a.collections(ctx, tenantsCollection); err != nil {
 		return err
 	}
-	// The reservation precedes the lock, because it waits for the network, and provision, which drops the fabrics of that name.
+	// The reservation waits for the network, so it precedes the lock. It also precedes provision, which drops the fabrics of that name.
 	reservation, err := reserveTenantName(ctx, a.system, t.Name, a.clock.WallMs())
 	if err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 // maxOpens bounds the attempts of Open, so that memberships that keep changing do not starve their caller.
 const maxOpens = 3
 
-// Open opens a state of a fabric, and returns it with rights whose memberships are not older. If they have changed, it opens the state
-// again, so that a commit that changes both memberships and documents shows as a whole.
+// Open opens a snapshot of a fabric, and returns it with rights whose memberships are at least as new. If the memberships have changed,
+// Open takes another snapshot, so that a commit that changes both memberships and documents appears atomic.
 func Open[T io.Closer](r *policy.Rights, open func() (T, error)) (T, *policy.Rights, error) {
 	for attempt := 1; ; attempt++ {
 		state, err := open()

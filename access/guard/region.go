@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Region guards the writes in the region of that name. It is empty for other fabrics.
+// Region is the name of a region: a child fabric for the rows that only some locations may store. It is empty for other fabrics.
 type Region string
 
 // Store is like the package's Store, but checks each write under the key that the region stores.
@@ -29,9 +29,9 @@ func (name Region) Transaction(inner rows.Transaction, r *policy.Rights) rows.Tr
 	return guarded
 }
 
-// withWholeKey gives a write that can create a placed document the key under which the fabric stores it. Otherwise the rules would be
+// withStoredKey gives an insert or upsert the region-prefixed key under which the fabric stores the document. Otherwise the rules would be
 // checked against another document than the one that is overwritten.
-func (name Region) withWholeKey(w rows.Write, key string) (rows.Write, error) {
+func (name Region) withStoredKey(w rows.Write, key string) (rows.Write, error) {
 	placement := w.Collection.Placement
 	whole, err := placement.Key(string(name), key, w.Document)
 	if named, ok := w.Document.Get("_key"); ok && named.Str() != key {

@@ -4,14 +4,14 @@
 // (package access/policy) forbid, regardless of its plan.
 //
 //   - A collection without any right does not exist: it is in no list, no graph and no error.
-//   - A document that is not seen does not exist either. Of the others the hidden fields are left out, and the hash in
-//     their revisions is one of what is shown, as the real one would let somebody find out what is hidden by trying.
-//   - An index that has a hidden field does not exist. An entry of another one is there when its document is seen.
-//   - Count and Within count what is seen. Estimates are about all there is: they are for planners alone, and plans made
+//   - An invisible document does not exist either. Visible documents lack their hidden fields, and the hash in their
+//     revisions covers only the visible fields, because the real hash would let a caller test guesses of hidden values.
+//   - An index that has a hidden field does not exist. Other indexes show the entries of visible documents.
+//   - Count and Within count visible documents. Estimates are unfiltered: they are for planners alone, and plans made
 //     with them are shown without estimates.
-//   - The memberships that decide are never older than the snapshot or transaction.
-//   - Time series are shown when conditions name the fields that name a series, and nothing is hidden; else not at all.
-//   - What is written is a document that is seen, and stays one that the caller may write. Fields that it does not see keep
+//   - Memberships (attributes that roles look up in collections, such as a caller's teams) are never older than the snapshot or transaction.
+//   - A time series is readable only if row conditions use nothing but its key fields, and no field is hidden.
+//   - A caller changes only visible documents, and the result must be one that the caller may write. Hidden fields keep
 //     their values.
 //
 // Not guaranteed: a caller may learn that a key or a unique value exists from a refused

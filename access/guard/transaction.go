@@ -108,7 +108,7 @@ func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write
 	upsert := w.Op == rows.Overwrite || w.Op == rows.Merge
 	if w.Collection.Placement != nil && w.Collection.Series == nil && key != "" && (upsert || w.Op == rows.Insert) {
 		var err error
-		if w, err = t.region.withWholeKey(w, key); err != nil {
+		if w, err = t.region.withStoredKey(w, key); err != nil {
 			return w, err
 		}
 		key = w.Key

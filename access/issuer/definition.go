@@ -109,7 +109,7 @@ func (d Definition) KeySource() string {
 	return cmp.Or(d.JWKSURI, strings.TrimSuffix(d.Issuer, "/")+"/.well-known/openid-configuration")
 }
 
-// CheckURL refuses an address whose keys could be replaced on the way.
+// CheckURL refuses an address whose keys an attacker could replace in transit.
 func CheckURL(address string) error {
 	if u, err := url.Parse(address); err == nil && isText(address) && u.Hostname() != "" && u.User == nil {
 		ip, _ := netip.ParseAddr(u.Hostname()) // the zero address is not loopback

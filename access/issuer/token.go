@@ -21,13 +21,13 @@ const (
 	maxSubjectBytes = 255
 	maxClockLead    = time.Minute // by which the provider's clock may be ahead
 
-	// ownHeader begins the planet's own tokens and tickets: {"alg":"HS256","typ":"JWT"}.
+	// ownHeader begins the tokens and tickets that Selvedge signs: {"alg":"HS256","typ":"JWT"}.
 	ownHeader = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9."
 )
 
 var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
-// IsToken reports whether a credential has the form of a JWT that the planet has not signed.
+// IsToken reports whether a credential has the form of a JWT that Selvedge has not signed.
 func IsToken(text string) bool {
 	return (strings.HasPrefix(text, "ey") || strings.HasPrefix(text, "ew")) && !strings.HasPrefix(text, ownHeader) && strings.Count(text, ".") == 2
 }
@@ -110,7 +110,7 @@ func (t *Token) NamesKey(keys *Keys) bool {
 	return slices.ContainsFunc(keys.list, func(k key) bool { return k.ID == t.keyID })
 }
 
-// Map returns the roles and attributes of a token. The attribute user is its subject.
+// Map returns the roles and attributes of a token. The attribute "user" is the token's subject with SubjectPrefix.
 func (d Definition) Map(t *Token) (roles []string, attributes value.Value) {
 	roles = append([]string{}, d.Roles...)
 	for path, byValue := range d.RoleClaims {

@@ -18,7 +18,7 @@ type Collection struct {
 	seesAll       bool     // every document, with every field
 	changesAll    bool
 	everHidden    *mask    // fields that are hidden in at least some documents
-	memberships   []string // the IDs of those that conditions use
+	memberships   []string // the IDs of the memberships that row conditions use
 	// seesDocument, if set, also hides documents by their key or content.
 	seesDocument func(key string, doc value.Value) bool
 }

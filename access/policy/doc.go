@@ -9,15 +9,16 @@
 //
 // and every member may be left out.
 //
-//   - The right to a collection is what the role says of its name, else of "*", else of the fabric. A collection that only
-//     fields or rows name may be read. "admin" of the fabric is the right to all that is in it, whatever else is said.
-//   - "*" is for collections without an entry of their own, and not for system collections, whose names begin with "_": these need the
-//     right to the fabric, which is only that to read them unless it is "admin", or to be named.
+//   - The right to a collection comes from its own entry, else from "*", else from "fabric". A collection that appears only
+//     in "fields" or "rows" may be read. "admin" on the fabric overrides all entries of "collections" and "workers".
+//   - "*" is for collections without an entry of their own, and not for system collections, whose names begin with "_": these need an
+//     entry of their own or a right to the fabric. Short of "admin", a right to the fabric allows only reading them.
+//   - "workers" are saved queries (also called query workers), functions and pipelines.
 //   - ["write"] without "read" is for inserting alone.
 //   - "hide" takes paths, which lead through arrays to each element. "change" lists the only fields that may be written.
 //   - "rows" are conditions in the language of package query/predicate: over the document d and attributes of the caller. They
 //     hold when they are true, and never because a field or attribute is missing.
-//   - "memberships" define attributes of one role by the documents of a collection. Rules that use them allow nothing until the
+//   - "memberships" are attributes that a role looks up in a collection, such as the caller's teams. Rules that use them allow nothing until the
 //     rights have a Source; see Rights.Current.
 //   - "topics" are MQTT filters in which a level @NAME stands for an attribute. They grant nothing until Rights.WithTopics.
 //

@@ -13,9 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Membership is an entry of "memberships": an attribute whose value is an array of one field of some documents.
+// Membership is an entry of "memberships": an attribute whose value is the array SELECT Select FROM Collection WHERE Where.
 type Membership struct {
-	// ID follows from the definition, because two roles may give one name to different memberships. It also names the bind parameter.
+	// ID is a hash of the definition, because two roles may give one name to different memberships. It also names the bind parameter.
 	ID         string
 	Collection string
 	Where      []Term // not empty; the first is the one that most likely tells callers apart
@@ -138,7 +138,7 @@ func (p *parser) membership(v value.Value) (Membership, value.Value) {
 	return m, v
 }
 
-// Selectivity ranks terms by how well they tell callers apart. It is 0 for those that are the same for all.
+// Selectivity ranks terms by how well they tell callers apart. It is 0 for a term whose value is the same for all callers.
 func (t *Term) Selectivity() int {
 	switch t.Attribute {
 	case "", "tenant":
@@ -239,7 +239,8 @@ func (r *Role) reviewMemberships(out *Review, catalog Catalog) {
 			out.warn("%s: holders may write %q, and so may be able to choose their own @%s; let a function write it", place, m.Collection, name)
 		}
 		if !slices.Contains(catalog.Collections, m.Collection) {
-			out.caution(catalog, "%s: the fabric has no collection %q, so rules with @%s allow nothing%s", place, m.Collection, name, suggestion(m.Collection, catalog.Collections))
+			out.warnUnlessStrict(catalog, "%s: the fabric has no collection %q, so rules with @%s allow nothing%s",
+				place, m.Collection, name, suggestion(m.Collection, catalog.Collections))
 			continue
 		}
 		if err := catalog.CheckMembership(&m); err != nil {

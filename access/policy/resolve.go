@@ -81,7 +81,7 @@ func (r *Rights) Memberships() []Membership {
 	return r.unresolved.memberships
 }
 
-// Resolve computes what follows from the values of Memberships, which are arrays by ID. Rules that use a missing one allow nothing.
+// Resolve computes rights from the looked-up memberships: one array for each Membership.ID. Rules that use a missing one allow nothing.
 func (r *Rights) Resolve(values map[string]value.Value) *Resolved {
 	out := &Resolved{rights: build(r.unresolved.roles, r.unresolved.attributes, values), digests: map[string]string{}}
 	for _, id := range slices.Sorted(maps.Keys(values)) {
@@ -152,8 +152,8 @@ func (r *Rights) SameTopics(other *Rights) bool {
 	return r == nil || r.resolved == nil || other.resolved != nil && r.resolved.topics == other.resolved.topics
 }
 
-// MembershipDigest identifies the values of the memberships that decide what is visible of a collection, or of any for "". It is the
-// same at all locations that have the same values, and empty if no membership decides.
+// MembershipDigest hashes the values of the memberships that a collection's row conditions use; "" selects all memberships. The hash is the
+// same at all locations that have the same values, and empty if no membership affects what is visible.
 func (r *Rights) MembershipDigest(collection string) string {
 	if r == nil || r.resolved == nil {
 		return ""

@@ -22,7 +22,7 @@ type Catalog struct {
 	Operations    Operations
 	// CheckMembership says why a membership cannot be looked up in its collection, which is among Collections.
 	CheckMembership func(*Membership) error
-	// Strict makes defects of implied grants, and of memberships without their collection.
+	// Strict turns two warnings into defects: implied read access, and a membership whose collection does not exist.
 	Strict bool
 }
 
@@ -65,8 +65,8 @@ func (out *Review) defect(format string, args ...any) {
 	out.Defects = append(out.Defects, fmt.Sprintf(format, args...))
 }
 
-// caution reports what only a strict review refuses.
-func (out *Review) caution(catalog Catalog, format string, args ...any) {
+// warnUnlessStrict reports a defect in a strict review, and a warning otherwise.
+func (out *Review) warnUnlessStrict(catalog Catalog, format string, args ...any) {
 	if catalog.Strict {
 		out.defect(format, args...)
 	} else {
@@ -96,7 +96,7 @@ func (r *Role) reviewCollection(out *Review, name string, catalog Catalog) {
 	place := r.place(name)
 	right, named := r.collections[name]
 	if publisher, ok := rows.PublisherOf(name); ok {
-		if r.mayBeRead(name) || !right.Has(Read) && r.right(publisher).Has(Read) {
+		if r.hasRestriction(name) || !right.Has(Read) && r.right(publisher).Has(Read) {
 			out.defect("%s: the stream of a collection's changes has the rights of that collection; restrict %q", place, publisher)
 		} else if !r.right(publisher).Has(Read) && right != 0 {
 			out.warn("%s: the stream of a collection's changes has the rights of that collection; grant %q", place, publisher)
@@ -105,7 +105,8 @@ func (r *Role) reviewCollection(out *Review, name string, catalog Catalog) {
 	}
 	if r.implies(name) {
 		out.Readable = append(out.Readable, name)
-		out.caution(catalog, `%s: this entry alone grants read access to %s; name the right under "collections" to confirm it, or [] for none`, place, described(name))
+		out.warnUnlessStrict(catalog, `%s: this entry alone grants read access to %s; name the right under "collections" to confirm it, or [] for none`,
+			place, described(name))
 	}
 	if named && r.fabric.Has(Admin) && right != all {
 		out.warn(`collections.%s: this restricts nothing, because the right "admin" to the fabric covers everything in it`, name)
@@ -135,7 +136,7 @@ func (r *Role) implies(collection string) bool {
 	_, fabric := r.text.Get("fabric")
 	_, named := r.collections[collection]
 	_, hasWildcard := r.collections[wildcard]
-	return r.mayBeRead(collection) && !fabric && !named && (!hasWildcard || system(collection))
+	return r.hasRestriction(collection) && !fabric && !named && (!hasWildcard || system(collection))
 }
 
 // reviewOverride warns when the entry of a collection shows fields that the entry "*" hides.

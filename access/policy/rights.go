@@ -30,8 +30,8 @@ type Rights struct {
 	topics       []topicGrant
 	topicStreams *topicStreams // nil unless the caller is an MQTT client with patterns
 	unresolved   *unresolved   // nil without memberships
-	resolved     *Resolved     // nil until they are looked up
-	source       Source        // nil if they are frozen
+	resolved     *Resolved     // nil until the memberships are looked up
+	source       Source        // nil if the memberships are frozen
 }
 
 // Make combines a caller's roles. attributes is the object that row conditions read.

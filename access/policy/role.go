@@ -123,9 +123,9 @@ func ParseRole(v value.Value) (Role, error) {
 	return r, nil
 }
 
-// mayBeRead reports whether the role restricts a collection's fields or rows, which implies
+// hasRestriction reports whether the role restricts a collection's fields or rows, which implies
 // read access by default.
-func (r *Role) mayBeRead(collection string) bool {
+func (r *Role) hasRestriction(collection string) bool {
 	_, hasFieldRules := r.fields[collection]
 	return hasFieldRules || r.rows[collection] != nil
 }
@@ -151,7 +151,7 @@ func (r *Role) right(collection string) Right {
 		}
 		return r.fabric
 	}
-	if r.mayBeRead(collection) || !system(collection) && r.mayBeRead(wildcard) {
+	if r.hasRestriction(collection) || !system(collection) && r.hasRestriction(wildcard) {
 		return Read
 	}
 	return 0

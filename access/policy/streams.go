@@ -1,7 +1,7 @@
 package policy
 
 // WithStreams returns rights that apply r to collections and the argument to
-// streams. Access levels distinguish the two, but roles do not. r must not be
+// streams. The access levels of package access (rw, ro, ...) distinguish the two, but roles do not. r must not be
 // nil.
 func (r *Rights) WithStreams(streams *Rights) *Rights {
 	out := *r

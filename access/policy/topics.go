@@ -170,7 +170,7 @@ func digestTopics(to io.Writer, grants []topicGrant) {
 // HasTopics reports whether a pattern of the caller's roles grants anything.
 func (r *Rights) HasTopics() bool { return r != nil && len(r.topics) > 0 }
 
-// WithTopics returns the rights of an MQTT client. Their Collection opens each whole stream that can hold a topic of a pattern, so the
+// WithTopics returns the rights of an MQTT client. Rights.Collection then grants all of each stream that can hold a topic of a pattern, so the
 // holder of these rights must check every topic with MayPublish and every filter with MaySubscribe.
 func (r *Rights) WithTopics(fallback string, available func(stream string) Right) *Rights {
 	if !r.HasTopics() {

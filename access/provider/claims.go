@@ -53,8 +53,8 @@ func isTrue(claim any) bool {
 	return claim == true || strings.EqualFold(textOf(claim), "true") || textOf(claim) == "1"
 }
 
-// disowns reports whether the claims mark an e-mail address as unverified. Entra ID sends xms_edov in place of email_verified.
-func (c claims) disowns(email string) bool {
+// marksUnverified reports whether the claims mark an e-mail address as unverified. Entra ID sends xms_edov in place of email_verified.
+func (c claims) marksUnverified(email string) bool {
 	if own := c.text("email"); own != "" && !strings.EqualFold(own, email) {
 		return false
 	}
@@ -113,7 +113,7 @@ func (p *Provider) person(s claimSources) (out Person, err error) {
 	if out.Name == "" {
 		return Person{}, fmt.Errorf("%w: the provider did not send the claim %q, which names users here (sign-in.claims.user)", ErrRefused, p.cfg.User)
 	}
-	if slices.ContainsFunc(s, func(c claims) bool { return c.disowns(out.Email) }) {
+	if slices.ContainsFunc(s, func(c claims) bool { return c.marksUnverified(out.Email) }) {
 		if p.cfg.User == "email" {
 			return Person{}, fmt.Errorf("%w: the provider has not verified the e-mail address %s", ErrRefused, out.Email)
 		}

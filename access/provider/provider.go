@@ -141,7 +141,7 @@ func (p *Provider) End(ctx context.Context, a Attempt, answer Answer) (Person, e
 	return p.person(sources)
 }
 
-// isOutage reports whether a status of the token endpoint says nothing about the request.
+// isOutage reports whether a status of the token endpoint means that the provider has failed, rather than refused the code.
 func isOutage(status int) bool {
 	return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || status == http.StatusNotFound
 }

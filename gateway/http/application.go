@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// applicationVerb is a verb of package apply, whose result is the reply.
+// applicationVerb is a method of apply.Application, which manages the declarative definition of a fabric. Its result is the reply.
 type applicationVerb[T any] func(*apply.Application, context.Context) (T, error)
 
 func (verb applicationVerb[T]) serve(q *request) error {

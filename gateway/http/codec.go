@@ -23,7 +23,7 @@ func (q *request) run(r *route) {
 		if err := q.refuseTransaction(); err != nil {
 			return err
 		}
-		if key := q.api.Target.Key; key != "" { // the request path may have added its shard
+		if key := q.api.Target.Key; key != "" { // Service.Do may have added a shard to the key
 			q.path.seg[r.rows.key] = key
 		}
 		if q.api.Placement != nil {
@@ -38,7 +38,7 @@ func (q *request) do(op *operation.Spec, handle func() error) {
 	span, hr := startSpan(q.server.service.Tracer, op, q.hr)
 	q.hr = hr
 	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() }) // WriteError has answered
-	// After a detour, the attempt that answers exports the span.
+	// A request with a Detour is routed again, and the attempt that answers it exports the span.
 	if q.api.Detour == nil {
 		endSpan(span, &q.call, q.status, err)
 	}

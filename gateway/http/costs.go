@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getCosts answers GET /cost/COLLECTION/KEY: what a write of the document costs at this location now.
+// getCosts answers GET /cost/COLLECTION/KEY: the coordination that each constraint (promise) adds to a write of the document here.
 func (q *request) getCosts() error {
 	costs, err := q.server.service.Costs(q.ctx, &q.call, q.path.at(1), q.path.at(2))
 	if err != nil {

@@ -29,7 +29,7 @@ func (q *request) detach() context.Context {
 	if q.dispatch != nil {
 		q.dispatch.cancelDetached.Store(&cancel)
 	}
-	if q.ctx.Err() != nil { // this also covers an abort that has missed the store
+	if q.ctx.Err() != nil { // this also covers a dispatch.abort that ran before cancelDetached was set
 		cancel()
 	}
 	stop, cancelAttached := context.AfterFunc(q.server.under.open, cancel), q.cancel

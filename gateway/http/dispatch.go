@@ -15,7 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/api/routing"
 )
 
-// routeTimeout is how long a request without a deadline of its own waits for a move, or for a machine that does not answer.
+// In a location of several machines, one machine is the owner and the others are followers. The owner may delegate a fabric to a follower,
+// which then runs it. A machine that only follows a fabric has a read-only replica.
+
+// routeTimeout is how long a request without a deadline of its own waits for its fabric to move, or for a machine that does not answer.
 const routeTimeout = 30 * time.Second
 
 // MayAnswer reports whether a follower should look at a request, rather than leave it to the owner. It does not authenticate.
@@ -51,14 +54,14 @@ type dispatch struct {
 	w       http.ResponseWriter
 	hr      *http.Request
 	cancel  context.CancelFunc
-	visit   routing.Visit
-	aborted bool   // written under the lock of the routing table, and read after the visit
-	body    []byte // non-nil if the request can be replayed
+	visit   routing.Visit // registers the request, so that a move of its fabric waits for it
+	aborted bool          // written under the lock of the routing table, and read after the visit
+	body    []byte        // non-nil if the request can be replayed
 
 	cancelDetached atomic.Pointer[context.CancelFunc] // see request.detach
 
 	// Of the last attempt:
-	detour error // see api.Request.Detour
+	detour error // why the request must be routed again; see api.Request.Detour
 	fabric routing.Fabric
 }
 
@@ -129,7 +132,7 @@ func (d *dispatch) attempt() {
 	s.answer(q)
 	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
 	if d.detour != nil {
-		if q.whole && d.body == nil { // the body has chosen the region
+		if q.whole && d.body == nil { // the attempt has read the body to find the region
 			d.keepRead(q.body)
 		}
 		d.rewind()

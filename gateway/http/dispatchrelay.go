@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Other locations forward their requests to the owner. Such a request has other rights than a client's, and its reply says more,
-// so the owner passes the whole message on to a delegate.
+// Other locations forward their requests to the machine that owns this location. Such a request and its reply carry more than HTTP does,
+// so the owner passes the whole forwarding.Request on if another machine (a follower, the delegate) runs the fabric.
 
 // relayHeader marks a request whose body is a forwarding.Request in gob. Only a follower accepts it, and only from the owner.
 const relayHeader = "Selvedge-Machine-Relay"

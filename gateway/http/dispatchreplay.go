@@ -10,12 +10,12 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 )
 
-// hasShortBody reports whether a request's body is small, and is sent without waiting for an answer.
+// hasShortBody reports whether a request's body is small, and is sent without waiting for 100 Continue.
 func hasShortBody(hr *http.Request) bool {
 	return hr.ContentLength >= 0 && hr.ContentLength <= shortBody && len(hr.Header["Expect"]) == 0
 }
 
-// maySpeculate reports whether the request is a query that this machine may try on a followed fabric.
+// maySpeculate reports whether the request is a query that this machine may try on its read-only replica of the fabric.
 func (d *dispatch) maySpeculate() bool {
 	switch d.w.(type) {
 	case *relay, *recorder:
@@ -32,8 +32,8 @@ func (d *dispatch) maySpeculate() bool {
 	return op != nil && op.Machine == operation.OnAnyMachineIfShort
 }
 
-// keepBody reads the body before the first attempt, so that a move does not wait for the client. The buffer is not pooled,
-// because the front forwards a request after the gateway has returned.
+// keepBody reads the body before the first attempt, so that a move of the fabric does not wait for the client. The buffer is not pooled,
+// because the Front forwards a request after the gateway has returned.
 func (d *dispatch) keepBody() error {
 	d.body = make([]byte, d.hr.ContentLength)
 	if _, err := io.ReadFull(d.hr.Body, d.body); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// workerRoutes has the handlers that functions and pipelines share.
+// workerRoutes has the handlers that functions and pipelines share. A fault is the record of an input that one of them failed to handle.
 type workerRoutes struct {
 	newWorker func(s *api.Service, c *api.Call, name string) api.Worker
 }

@@ -86,7 +86,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	defer cancel()
 	defer context.AfterFunc(s.relays.open, cancel)()
 	w := &relay{recorder: recorder{header: http.Header{}, limit: forwarding.MaxReply}, cancel: cancel, request: r}
-	if r.From == s.region[0] { // it does not cross the mesh
+	if r.From == s.region[0] { // this location sent the request, so the reply is not limited by a link between locations
 		w.limit = math.MaxInt64
 	}
 	s.serveRelay(w, (&http.Request{Method: r.Method, URL: target, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: r.Header, Host: r.Host,

@@ -22,7 +22,7 @@ type Front struct {
 	parts *multiplex.Server // nil without multiplexing
 }
 
-// NewFront makes a front with the log and the settings for connections of cfg. mqtt returns when its connection has ended.
+// NewFront makes a front with the log and the settings for connections of cfg. mqtt serves a connection until it ends.
 func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
 	port := newPort(&cfg, env.RealClock(), func(conn net.Conn) bool {
 		mqtt(conn)
@@ -58,7 +58,7 @@ func (f *Front) Shutdown(ctx context.Context) {
 		defer f.parts.Shutdown(ctx)
 	}
 	if f.http.Shutdown(ctx) != nil {
-		_ = f.http.Close() // it reports what Shutdown did
+		_ = f.http.Close() // its error would only repeat that of Shutdown
 	}
 }
 

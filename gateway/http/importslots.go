@@ -28,7 +28,7 @@ func (s *decoderSlots) take(ctx context.Context, tenant string) error {
 	return awaitSlot(ctx, func() <-chan struct{} { return s.try(tenant) })
 }
 
-// takeLarge waits until the holder of a slot may take more than smallDecoderBytes. Who has that right waits for no other, so there is
+// takeLarge waits until the holder of a slot may take more than smallDecoderBytes. A reader with that right waits for no other, so there is
 // no deadlock.
 func (s *decoderSlots) takeLarge(ctx context.Context) error {
 	return awaitSlot(ctx, func() <-chan struct{} {

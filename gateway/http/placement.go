@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// placement reads the placement of a collection or stream, or returns nil. Other spellings are refused, because the rows would
+// placement reads the rule that assigns rows or messages to regions, or returns nil. Other spellings are refused, because the rows would
 // otherwise be stored at all locations.
 func (f *fields) placement() *region.Placement {
 	for _, m := range f.of.Members() {
@@ -38,8 +38,8 @@ func withPlacement(p *region.Placement, members ...value.Member) []value.Member 
 	return append(members, member("placement", v))
 }
 
-// streamPlacement reads the body of a request that creates a stream. Clients of the reference system send other bodies, which
-// have no meaning.
+// streamPlacement reads the body of a request that creates a stream. Clients of the compatible API send other bodies, which
+// are ignored.
 func streamPlacement(body []byte) (*region.Placement, error) {
 	if text := strings.ToLower(string(body)); !strings.Contains(text, "place") && !strings.Contains(text, "shardby") {
 		return nil, nil

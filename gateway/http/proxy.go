@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Marks of the errors of Proxy.Forward. Without one, the outcome of the request is unknown.
+// Errors of Proxy.Forward may wrap one of these. Otherwise the outcome of the request is unknown.
 var (
 	ErrRepeatable = errors.New("the request can be forwarded again")
 	ErrBadBody    = errors.New("the body of the request could not be read")
@@ -53,7 +53,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "localhost", hr.URL.RawQuery
 			for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-				r.Out.Header[name] = hr.Header[name] // functions see them, as at the owner
+				r.Out.Header[name] = hr.Header[name] // functions must see them as without this proxy
 			}
 			for name, values := range additional {
 				r.Out.Header[name] = values

@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/spread"
 )
 
-// spreadHandlers has, by operation, the handlers that split a request over the regions of a placed collection. One runs in the parent,
-// in place of the ordinary handler, if the request names no region.
+// spreadHandlers has, by operation, the handlers that split a request over the regions that store a collection's rows. Such a handler runs
+// in the parent fabric, in place of the ordinary handler, if the request names no region.
 var spreadHandlers = map[string]func(*request) error{
 	"insertDocument":       spreadWrite(api.OpInsert),
 	"insertDocuments":      spreadWrite(api.OpInsert),
@@ -47,13 +47,13 @@ const maxConcurrentParts = 32
 
 // spreadRequest is a request that is split over the regions of a placed collection.
 type spreadRequest struct {
-	q       *request
-	rows    *api.PlacedRows
-	regions spread.Collection
-	same    spread.Request // the client's request without its body
+	q        *request
+	rows     *api.PlacedRows
+	regions  spread.Collection
+	template spread.Request // the client's request without its body
 }
 
-// spread returns nil for a request that runs in one scope.
+// spread prepares to split a request over regions. It returns nil if the request runs wholly in the parent fabric or in one region.
 func (r regionRelay) spread(q *request) *spreadRequest {
 	if q.api.Placement == nil {
 		return nil
@@ -63,9 +63,9 @@ func (r regionRelay) spread(q *request) *spreadRequest {
 		return nil
 	}
 	rows.LeaveLevelsToRegions()
-	s := &spreadRequest{q: q, rows: rows, same: spread.Request{Method: q.hr.Method, Query: q.hr.URL.Query()}}
-	if s.same.Method == http.MethodHead {
-		s.same.Method = http.MethodGet
+	s := &spreadRequest{q: q, rows: rows, template: spread.Request{Method: q.hr.Method, Query: q.hr.URL.Query()}}
+	if s.template.Method == http.MethodHead {
+		s.template.Method = http.MethodGet
 	}
 	s.regions = spread.Collection{Regions: rows.Regions(), Send: s.send, Admit: rows.Admit}
 	return s

@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// rowAddress says where the address of a route names rows. A segment that it lacks is beyond every path.
+// rowAddress holds the indexes of a route's path segments that name a collection, a key and a region. A missing one is mostSegments.
 type rowAddress struct{ collection, key, region int }
 
 func rowAddressOf(o *openapi.Operation) rowAddress {
@@ -29,7 +29,7 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 	return rowAddress{segment("{collection}", true), segment("{key}", o.Regional == operation.ByKey), segment("{region}", o.Regional == operation.ByPath)}
 }
 
-// target reads what the request path needs to choose a region.
+// target reads what api.Service.Do needs to choose a region.
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
 	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), Spreads: o.spread != nil}
@@ -61,7 +61,8 @@ func (a rowAddress) namedRegion(q *request) (string, error) {
 	return name, nil
 }
 
-// movedLocation returns the address of the request's row under the new name of its subject, or "" if the path names no row.
+// movedLocation returns the URL of the request's row after its data subject (the person whom it concerns) has moved to another region.
+// It returns "" if the client cannot be redirected.
 func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	key := q.path.at(a.key)
 	subject, ok := region.SubjectOf(key)
@@ -74,19 +75,19 @@ func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	return (&url.URL{Path: prefix + strings.Join(segments, "/"), RawQuery: q.hr.URL.RawQuery}).String()
 }
 
-// regionRelay carries requests to and from the members of regions.
+// regionRelay carries requests to and from the locations that hold a region.
 type regionRelay struct {
 	server *Server
 	scopes *api.Scopes
 }
 
-// serve answers on the machine that runs the region. The sender has checked the host and throttled the password, as an owner does.
+// serve answers on the machine that runs the region. The sender has checked the host and throttled the password, as ViaOwner asserts.
 func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *forwarding.Reply {
 	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
 }
 
-// ask runs a part of a request in a region, and adds the part's session to that of the request. It may be called concurrently, within
-// api.WaitForClient, because the part needs a turn of its own.
+// ask runs a part of a request in a region, and adds the part's session token to that of the request. It may be called concurrently, within
+// api.WaitForClient, because the part needs a processor slot of its own.
 func (r regionRelay) ask(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
 	if q.redeemed != "" {
 		signed := *part
@@ -119,7 +120,7 @@ func (r regionRelay) logged(q *request) (path, client string) {
 	return q.hr.URL.Path, q.hr.RemoteAddr
 }
 
-// loggedPath is logged for a request whose state is lost.
+// loggedPath returns the path for a log when only the http.Request is left, as after a panic.
 func (r regionRelay) loggedPath(hr *http.Request) string {
 	path, _ := r.logged(&request{hr: hr, api: api.Request{Call: new(api.Call)}})
 	return path

@@ -13,7 +13,7 @@ import (
 // scraper answers /metrics.
 type scraper struct {
 	location *prometheus.Registry // for all callers
-	tenants  prometheus.Collector // for the operator of the planet
+	tenants  prometheus.Collector // for the operator of the installation
 	fabrics  func(c *api.Call, allTenants bool) prometheus.Collector
 	log      *slog.Logger
 }

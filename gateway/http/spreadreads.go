@@ -27,7 +27,7 @@ func (s *spreadRequest) readDocuments() error {
 	if err = cmp.Or(err, checkCount(len(keys), q.server.service.Limits().Items)); err != nil {
 		return err
 	}
-	docs, err := s.regions.ReadEach(q.ctx, s.same, textArray(keys).Items(), s.locateKey)
+	docs, err := s.regions.ReadEach(q.ctx, s.template, textArray(keys).Items(), s.locateKey)
 	if err != nil {
 		return err
 	}
@@ -41,10 +41,10 @@ func countOf(total value.Value) int64 {
 	return n
 }
 
-// countDocuments also answers the request for figures.
+// countDocuments also answers getCollectionFigures, the request for a collection's statistics.
 func (s *spreadRequest) countDocuments() error {
 	q := s.q
-	total, err := s.regions.Sum(q.ctx, s.same)
+	total, err := s.regions.Sum(q.ctx, s.template)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (s *spreadRequest) countDocuments() error {
 }
 
 func (s *spreadRequest) countKeyValues() error {
-	total, err := s.regions.Sum(s.q.ctx, s.same)
+	total, err := s.regions.Sum(s.q.ctx, s.template)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (s *spreadRequest) getValues() error {
 	for i, key := range keys {
 		keys[i] = regional.WholeKey(s.rows.Placement, key)
 	}
-	found, err := s.regions.ReadFound(q.ctx, s.same, textArray(keys).Items(), s.locateKey)
+	found, err := s.regions.ReadFound(q.ctx, s.template, textArray(keys).Items(), s.locateKey)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []
 	if err := s.regions.AdmitAll(); err != nil {
 		return err
 	}
-	fetch := spread.Request{Method: s.same.Method, Query: url.Values{}}
+	fetch := spread.Request{Method: s.template.Method, Query: url.Values{}}
 	for _, name := range []string{"order", "after", "consistency"} {
 		fetch.Query.Set(name, q.query.get(name))
 	}

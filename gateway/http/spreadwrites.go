@@ -43,7 +43,7 @@ func (s *spreadRequest) writeDocuments(op api.Op) error {
 	if q.query.get("transaction") == "all" {
 		write = s.regions.WriteAtomically
 	}
-	done, err := write(q.ctx, s.same, items, s.locator(op))
+	done, err := write(q.ctx, s.template, items, s.locator(op))
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (s *spreadRequest) writeValues(op api.Op) error {
 	if err = cmp.Or(err, checkCount(len(items), q.server.service.Limits().Items)); err != nil {
 		return err
 	}
-	done, err := s.regions.WriteEach(q.ctx, s.same, items, s.locator(op))
+	done, err := s.regions.WriteEach(q.ctx, s.template, items, s.locator(op))
 	if err != nil {
 		return err
 	}
@@ -100,14 +100,14 @@ func (s *spreadRequest) writeValues(op api.Op) error {
 }
 
 func (s *spreadRequest) truncateCollection() error {
-	if err := s.regions.WriteEverywhere(s.q.ctx, s.same); err != nil {
+	if err := s.regions.WriteEverywhere(s.q.ctx, s.template); err != nil {
 		return err
 	}
 	return s.q.getCollection()
 }
 
 func (s *spreadRequest) truncateKeyValues() error {
-	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.same))
+	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.template))
 }
 
 func (s *spreadRequest) insertPoints() error {
@@ -120,7 +120,7 @@ func (s *spreadRequest) insertPoints() error {
 	if err != nil {
 		return err
 	}
-	parts, err := s.regions.WriteByRegion(q.ctx, s.same, series, s.locator(api.OpInsert))
+	parts, err := s.regions.WriteByRegion(q.ctx, s.template, series, s.locator(api.OpInsert))
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (s *spreadRequest) insertPoints() error {
 }
 
 func (s *spreadRequest) publishMessage() error {
-	q, r := s.q, s.same
+	q, r := s.q, s.template
 	key := q.query.get("key")
 	name, err := s.rows.RegionOfMessage(key)
 	if err != nil {
@@ -164,9 +164,9 @@ func (s *spreadRequest) publishMessages() error {
 		return err
 	}
 	if len(messages) == 0 {
-		return q.publishMessages() // it refuses that
+		return q.publishMessages() // the ordinary handler refuses an empty array
 	}
-	parts, err := s.regions.WriteByRegion(q.ctx, s.same, messages, func(item value.Value) (string, error) {
+	parts, err := s.regions.WriteByRegion(q.ctx, s.template, messages, func(item value.Value) (string, error) {
 		m, err := publication(item)
 		if err != nil {
 			return "", err
@@ -183,7 +183,7 @@ func (s *spreadRequest) publishMessages() error {
 	return q.result(http.StatusAccepted, value.Lazy(spread.AppendItems(nil, ids)))
 }
 
-// importWriter returns nil for a request that runs in one scope.
+// importWriter returns nil for an import that is not split over regions.
 func (r regionRelay) importWriter(q *request) api.ImportWriter {
 	if s := r.spread(q); s != nil {
 		return s.importBatch
@@ -207,7 +207,7 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 		write = s.regions.WriteAtomically
 	}
 	done, err := write(ctx, insert, documents, s.locator(api.OpInsert))
-	if err != nil && r.Batch > 0 && api.AsError(err).Code == api.OutsideRegion { // a client would send the earlier batches again, to a member
+	if err != nil && r.Batch > 0 && api.AsError(err).Code == api.OutsideRegion { // a client would send the earlier batches again, to another location
 		return slices.Repeat([]api.Item{{Err: api.AsError(err)}}, len(documents)), nil
 	}
 	items := make([]api.Item, len(done))

@@ -123,7 +123,8 @@ func (q *request) getStream() error {
 	return q.result(http.StatusOK, q.streamValue(&s))
 }
 
-// keepStream answers PUT /streams/S, and POST /streams/S/expiry/SECONDS of pyC8, the reference system's Python client. An empty retention alone sets the default.
+// keepStream changes a stream's retention or compaction. It answers PUT /streams/S, and POST /streams/S/expiry/SECONDS of the compatible API.
+// An empty retention alone sets the default.
 func (q *request) keepStream() error {
 	text := q.query.choice("retention")
 	if q.path.at(2) == "expiry" {

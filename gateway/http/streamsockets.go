@@ -60,7 +60,7 @@ func (q *request) ensureTopic() error {
 		return err
 	})
 	if err != nil && api.AsError(err).Code == api.CollectionExists {
-		return nil // another connection was faster, or the name is not a stream, which the verb reports
+		return nil // another connection was faster, or the name is not a stream, which the handler reports later
 	}
 	return err
 }

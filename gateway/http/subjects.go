@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subjectRequest is a request about the data subjects of the region in its path.
+// subjectRequest is a request about data subjects: persons, each with their rows in the region that the path names.
 type subjectRequest struct {
 	*request
 	verbs api.Subjects

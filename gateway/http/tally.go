@@ -2,7 +2,7 @@ package http
 
 import "github.com/selvedge-db/selvedge/api"
 
-// Tally is what a server has counted since its start. A follower sends it to the owner of its location.
+// Tally is what a server has counted since its start. In a location of several machines, each follower sends it to the owning machine.
 type Tally struct {
 	Requests   [methods][classes]uint64
 	Nanos      [methods]uint64
@@ -60,7 +60,7 @@ func (s *Server) AddTally(now, before *Tally) {
 	addFigures(&m.followers, now.Queries, before.Queries)
 }
 
-// figures returns the sum over the machines of the location.
+// figures returns the query metrics, summed over the machines of the location.
 func (m *metrics) figures() api.Figures {
 	sum := m.service.Figures()
 	m.mu.Lock()

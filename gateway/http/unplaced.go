@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// unplacedRequest is a request for the rows that a placed collection has in the parent.
+// unplacedRequest is a request for rows that are left in the parent fabric, although their collection stores its rows in regions.
 type unplacedRequest struct {
 	q    *request
 	rows api.UnplacedRows

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getWhy answers where the value of a document comes from.
+// getWhy answers with the writes that produced a document's value, and those that lost a conflict.
 func (q *request) getWhy() error {
 	w, err := q.server.service.Why(q.ctx, &q.call, q.path.at(1), q.path.at(2))
 	if err != nil {
@@ -16,7 +16,7 @@ func (q *request) getWhy() error {
 	return q.ok(http.StatusOK, whyMembers(&w)...)
 }
 
-// restoreLost writes the value that lost a conflict again.
+// restoreLost writes back a value that lost a conflict.
 func (q *request) restoreLost() error {
 	body, err := q.json()
 	if err != nil {

@@ -2,7 +2,7 @@ package mqtt
 
 import "github.com/selvedge-db/selvedge/api/mqttstore"
 
-// delay sets aside a message that is not due. It waits in memory only if the session's table is full.
+// delay sets aside a message that is not due. It waits in memory only if the session's table of parked messages is full.
 func (d *dispatcher) delay(f *feed, m *message) {
 	if !d.record.Parked.Add(&f.stream, &m.Message) {
 		d.deferred = append(d.deferred, mqttstore.Deferral{Ref: m.Ref, Due: m.Due})

@@ -135,9 +135,9 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 		return false
 	case m.Tag.Client == n.tag && sub.group == "" && (sub.NoLocal || n.bridge):
 		return false
-	case stream != DefaultStream && stream != sub.home && !m.Tag.MQTT:
+	case stream != DefaultStream && stream != sub.primaryStream && !m.Tag.MQTT:
 		return false // a leading wildcard gets what the default stream would have if this one did not exist
-	case stream == DefaultStream && sub.home != DefaultStream && sub.Stream != DefaultStream && (!m.Tag.MQTT || m.Tag.Shadowed):
+	case stream == DefaultStream && sub.primaryStream != DefaultStream && sub.Stream != DefaultStream && (!m.Tag.MQTT || m.Tag.Shadowed):
 		return false // its publisher may have had no right to the topic's own stream
 	}
 	return n.mayReceive(stream, m.topic)
@@ -174,7 +174,7 @@ func (d *dispatcher) fromDeferred() (err error) {
 	return err
 }
 
-// fromRetained reads one page of the scan with an index.
+// fromRetained reads one page of retained messages for d.scans[index].
 func (d *dispatcher) fromRetained(index int) error {
 	scan := &d.scans[index]
 	f, sub := d.feedOf(scan.Stream), d.find(scan.Filter)

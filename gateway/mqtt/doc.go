@@ -1,4 +1,4 @@
-// Package mqtt speaks MQTT 3.1.1 and 5 with devices. It publishes with the verbs of streams, and keeps sessions in package mqttstore.
+// Package mqtt speaks MQTT 3.1.1 and 5 with devices. It publishes through package api, and keeps sessions in package mqttstore.
 //
 // # Topics
 //
@@ -20,8 +20,15 @@
 //
 // # Machines
 //
-// In a location of several machines every connection reaches the owner. If a follower runs the client's fabric, the owner authenticates the
-// client and forwards the connection from its first byte. A move ends the connections and delayed wills of a fabric as a shutdown does.
+// In a location of several machines every connection reaches the owning machine. If another one (a follower) runs the client's fabric, the owner
+// authenticates the client and forwards the connection from its first byte. Moving a fabric to another machine ends its connections and
+// delayed wills as a shutdown does.
+//
+// # Delivery
+//
+// A tail reads the new messages of one stream for all clients, and queues them in feeds. A feed is one client's cursor in one stream. A client's
+// sender runs a loop; in each iteration (a step) it turns messages into flights, which are deliveries that await sending or acknowledgement.
+// A scan reads the retained messages of a filter. A message that is not due yet is parked (stored with the session) or deferred (kept in memory).
 //
 // # Goroutines
 //

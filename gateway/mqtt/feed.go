@@ -18,7 +18,7 @@ type feed struct {
 	fail             func(error)
 
 	backlog []*message         // read, and not yet returned by next
-	end     mqttstore.Position // the place after the backlog
+	end     mqttstore.Position // the position after the backlog
 	drained bool               // the backlog came from the queue, so a signal on woken will announce more
 	barrier mqttstore.Position // of the default stream: the other feeds wait until this one has reached it
 
@@ -57,7 +57,7 @@ func (f *feed) reached(batch uint64) bool {
 	return f.Next() >= batch || len(f.backlog) > 0 && f.backlog[0].Batch() >= batch
 }
 
-// setStart records in Starts that something begins at the end of the stream, and makes the feed read up to there.
+// setStart records in Starts that a subscription begins at the end of the stream, and makes the feed read up to there.
 func (f *feed) setStart(key string, end mqttstore.Position) {
 	if f.Starts == nil {
 		f.Starts = map[string]uint64{}
@@ -70,7 +70,7 @@ func (f *feed) setStart(key string, end mqttstore.Position) {
 func repeatKey(filter string) string { return "\x00" + filter }
 
 // subscribedAt returns the first batch after the last SUBSCRIBE of a filter, which is where its retained messages belong. It returns 0 if the
-// feed has gone on from there.
+// feed has passed that batch.
 func (f *feed) subscribedAt(filter string) uint64 {
 	return max(f.Starts[filter], f.Starts[repeatKey(filter)])
 }
@@ -124,7 +124,7 @@ func (f *feed) fill() error {
 	return err
 }
 
-// pending reports whether the feed may have messages of which no signal will tell.
+// pending reports whether the feed may have messages that no signal on woken will announce.
 func (f *feed) pending() bool { return f.tail != nil && (len(f.backlog) > 0 || !f.drained) }
 
 // readUpTo makes the feed read from the store up to a position, which its tail may not have reached.

@@ -64,7 +64,7 @@ func (o *flights) restore(p *mqttstore.Progress) {
 	}
 }
 
-// stored returns what a later connection needs. While this one lasts, a crash can come after any flight was sent.
+// stored returns what a later connection needs. While connected, all flights count as sent, because a crash can follow the send of any.
 func (o *flights) stored(connected bool) []mqttstore.Flight {
 	out := make([]mqttstore.Flight, 0, len(o.byID))
 	for _, f := range o.list {

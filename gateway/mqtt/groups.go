@@ -19,7 +19,7 @@ type membership struct {
 	ended        chan struct{}
 }
 
-// memberBuffer is how many messages of a group one step of a sender can find.
+// memberBuffer is how many messages of a group can wait for the client's sender.
 const memberBuffer = 64
 
 // join makes the client a member of a group in a stream. If the topics have a stream of their own, a group in the default stream is joined
@@ -27,7 +27,7 @@ const memberBuffer = 64
 func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew bool) error {
 	n, joined := s.session, slices.Contains(sub.Joined, stream.ID)
 	r := mqttstore.GroupRequest{Stream: stream, Group: sub.group, Filter: sub.filter, Window: s.window, Like: sub.Stream,
-		Create: stream.Name != DefaultStream || sub.home == DefaultStream}
+		Create: stream.Name != DefaultStream || sub.primaryStream == DefaultStream}
 	if !isNew && !joined {
 		r.Since = sub.Since
 	}

@@ -79,7 +79,7 @@ func (h *hub) setSender(s *sender, running bool) {
 	}
 }
 
-// useLane returns the lane of a credential. The address is no part of a credential.
+// useLane returns the commit queue that all connections with one credential share, whatever their addresses are.
 func (h *hub) useLane(e api.Envelope) *lane {
 	e.Address = ""
 	h.mu.Lock()

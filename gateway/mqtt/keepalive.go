@@ -6,8 +6,8 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// limitWait enforces the keep-alive until end is called. The reader needs it while it waits behind a write, because it cannot notice then that
-// the client is gone.
+// limitWait enforces the keep-alive until end is called. The read loop calls it before it blocks behind a write, because no read deadline
+// detects a lost client during that time.
 func (n *session) limitWait() (end func()) {
 	if n.idleTimeout == 0 {
 		return func() {}

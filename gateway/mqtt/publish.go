@@ -92,7 +92,7 @@ type transaction struct {
 	records  []mqttstore.Record
 }
 
-// A lane joins the transactions of all connections with one credential, which have the same rights. Those that arrive during a commit share
+// A lane merges the transactions of connections that have one credential, and so the same rights. Transactions that arrive during a commit share
 // the next one.
 type lane struct {
 	queue combine.Queue[*transaction]
@@ -101,7 +101,7 @@ type lane struct {
 
 // commit publishes messages, possibly as the request of another connection. alone reports that they had a transaction of their own.
 func (l *lane) commit(n *session, t *transaction) (alone bool, err error) {
-	size, least := 0, maxQueuedBytes/n.server.service.Limits().Streams.Messages+1 // this also limits their number
+	size, least := 0, maxQueuedBytes/n.server.service.Limits().Streams.Messages+1 // a minimum size also limits the number of messages
 	for i := range t.messages {
 		size += max(len(t.messages[i].Key)+len(t.messages[i].Payload), least)
 	}

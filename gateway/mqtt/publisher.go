@@ -200,7 +200,7 @@ func (p *publisher) publish(list []inboundPacket, useLane bool) {
 	}
 }
 
-// plan returns the packets whose messages are to be published, and the unreleased ids after them. Those are nil if they do not change.
+// plan returns the packets whose messages are to be published, and the next value of p.unreleased, which is nil if that does not change.
 func (p *publisher) plan(list []inboundPacket) (messages []*inboundPacket, changed map[uint16]uint64) {
 	ids, messages := p.unreleased, make([]*inboundPacket, 0, len(list))
 	edit := func() map[uint16]uint64 {

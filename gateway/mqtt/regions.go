@@ -13,7 +13,7 @@ import (
 )
 
 // A connection belongs to a fabric or to one of its regions, where its session is stored and its filters read. A connection to the
-// fabric can also publish to placed streams.
+// fabric can also publish to placed streams, whose messages are stored in regions (child fabrics that only some locations hold).
 
 // namedRegion returns the region in a user name that begins with FABRIC.REGION and a colon.
 func namedRegion(user, fabric string) string {
@@ -50,7 +50,8 @@ func (s *Server) checkScope(c *api.Call, stream, topic string) error {
 	return api.Fail(api.WrongScope, "the stream of the topic is not placed in region %s: use a connection without a region", c.Fabric.Scope.Region)
 }
 
-// commitPlaced is commit for messages of which some go to a region. They avoid the lane, where a distant region would delay other clients.
+// commitPlaced is commit for messages of which some go to a region. They bypass the shared commit queue, where a distant region would
+// delay other clients.
 func (p *publisher) commitPlaced(t *transaction, unreleased map[uint16]uint64) error {
 	if len(t.records) == 0 || slices.ContainsFunc(t.messages, func(m api.Publication) bool { return m.Tag.QoS == 2 }) {
 		return p.session.commit(t)
@@ -83,7 +84,7 @@ func publishPlaced(ctx context.Context, rows *api.PlacedRows, t *transaction) er
 	return err
 }
 
-// loggable returns the topic and the refusal of a message for the log, which may be outside the message's region.
+// loggable returns a message's topic and refusal for the log. It redacts both for a placed stream, because the log may be outside the region.
 func (n *session) loggable(in *inboundPacket, refusal error) (topic, reason string) {
 	first, _, _ := strings.Cut(in.topic, "/")
 	parent := n.server.service.Scopes.Parent(&n.call).Fabric

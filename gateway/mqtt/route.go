@@ -67,13 +67,13 @@ func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()
 		return err
 	}
 	for ctx.Err() == nil {
-		lasts, leave, err := routes.Attach(ctx, fabric)
+		lifetime, leave, err := routes.Attach(ctx, fabric)
 		if err == nil {
 			release := func() {}
 			if p.WillFlag { // a move would report the device as gone
 				release = routes.MarkBusy(fabric)
 			}
-			n.attachment = newAttachment(lasts, func() { release(); leave() }, shutDown)
+			n.attachment = newAttachment(lifetime, func() { release(); leave() }, shutDown)
 			return nil
 		}
 		var elsewhere *routing.Elsewhere
@@ -127,14 +127,14 @@ func (n *session) detach() {
 
 // attachment makes the move of a fabric wait for a connection and its delayed will. It is nil in a location of one machine.
 type attachment struct {
-	lasts context.Context
-	leave func()
-	users atomic.Int32
+	lifetime context.Context
+	leave    func()
+	users    atomic.Int32
 }
 
-func newAttachment(lasts context.Context, leave, onMove func()) *attachment {
-	forget := context.AfterFunc(lasts, onMove)
-	a := &attachment{lasts: lasts, leave: func() { forget(); leave() }}
+func newAttachment(lifetime context.Context, leave, onMove func()) *attachment {
+	forget := context.AfterFunc(lifetime, onMove)
+	a := &attachment{lifetime: lifetime, leave: func() { forget(); leave() }}
 	a.retain()
 	return a
 }
@@ -151,14 +151,14 @@ func (a *attachment) release() {
 	}
 }
 
-func (a *attachment) isMoving() bool { return a != nil && a.lasts.Err() != nil }
+func (a *attachment) isMoving() bool { return a != nil && a.lifetime.Err() != nil }
 
 // moving returns a channel that is closed when the fabric begins to move.
 func (a *attachment) moving() <-chan struct{} {
 	if a == nil {
 		return nil
 	}
-	return a.lasts.Done()
+	return a.lifetime.Done()
 }
 
 // recordingReader keeps a copy of what is read.

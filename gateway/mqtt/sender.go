@@ -42,7 +42,7 @@ type ack struct {
 const (
 	// saveDelay is how long an acknowledgement may wait for a commit. A crash before that repeats a packet, which the protocol allows.
 	saveDelay = time.Second
-	// checkpointInterval is how often a connected session stores how far it has passed the messages of other clients.
+	// checkpointInterval is how often a connected session stores its cursors, which also advance over messages that match no filter.
 	checkpointInterval = 5 * time.Minute
 	maxQueuedAcks      = 8 * maxInFlight
 )
@@ -73,7 +73,7 @@ func (s *sender) resume() error {
 	})
 }
 
-// change runs a function of the goroutine that reads between two steps.
+// change lets the read loop modify the sender's state between two steps.
 func (s *sender) change(run func(context.Context) error) error {
 	endWait := s.session.limitWait()
 	s.lock <- struct{}{}

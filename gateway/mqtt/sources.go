@@ -17,7 +17,7 @@ import (
 type subscription struct {
 	mqttstore.Subscription
 	group, filter string          // the parts of Filter; group is empty unless it is shared
-	home          string          // the stream of the filter's first level
+	primaryStream string          // the stream that the filter's first level names, or else the default stream
 	streams       map[string]bool // by ID; false for those that attach has yet to try
 }
 
@@ -142,10 +142,10 @@ func (f *feed) continuesDefaultStream() bool {
 }
 
 // attach makes a subscription read the streams that it covers and its client may read. A new subscription gets later messages only, and
-// fails if its home is refused.
+// fails if the client may not read its primary stream.
 func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) error {
 	n, covered, before := s.session, s.store.Covered(sub.filter), sub.streams
-	sub.home, _ = n.split(sub.filter)
+	sub.primaryStream, _ = n.split(sub.filter)
 	sub.streams = make(map[string]bool, len(covered))
 	for _, stream := range covered {
 		sub.streams[stream.ID] = before[stream.ID]
@@ -159,7 +159,7 @@ func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) err
 		denied := s.authorize(stream.Name, sub.filter)
 		var err error
 		switch {
-		case denied != nil && isNew && stream.Name == sub.home:
+		case denied != nil && isNew && stream.Name == sub.primaryStream:
 			return denied
 		case sub.group == "":
 			err = s.read(ctx, sub, stream, isNew, denied == nil)

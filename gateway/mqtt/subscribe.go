@@ -81,14 +81,14 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 	case isNew && len(s.subscriptions) >= maxFilters:
 		return packets.ErrQuotaExceeded
 	}
-	home, _ := n.split(filter)
-	if err := n.server.checkScope(&n.call, home, filter); err != nil {
+	primaryStream, _ := n.split(filter)
+	if err := n.server.checkScope(&n.call, primaryStream, filter); err != nil {
 		return err
 	}
-	if err := n.server.ensureDefaultStream(ctx, &n.request, home); err != nil {
+	if err := n.server.ensureDefaultStream(ctx, &n.request, primaryStream); err != nil {
 		return err
 	}
-	err := n.authorizeSubscribe(home, request.Filter, func() error {
+	err := n.authorizeSubscribe(primaryStream, request.Filter, func() error {
 		if err := s.refresh(ctx); err != nil {
 			n.stop(err) // other subscriptions are affected
 			return err
@@ -96,7 +96,7 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 		if !isNew {
 			return s.reattach(ctx, sub)
 		}
-		sub = newSubscription(mqttstore.Subscription{Filter: request.Filter, Stream: home})
+		sub = newSubscription(mqttstore.Subscription{Filter: request.Filter, Stream: primaryStream})
 		if sub.group != "" {
 			sub.Since = n.server.clock.WallMs()
 		}
@@ -118,11 +118,11 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 	return nil
 }
 
-// reattach checks that an existing subscription reads its home, so that SUBACK grants nothing that the client does not get.
+// reattach checks that an existing subscription reads its primary stream, so that SUBACK grants nothing that the client does not get.
 func (s *sources) reattach(ctx context.Context, sub *subscription) error {
 	var err error
-	if _, exists := s.store.Stream(sub.home); exists || s.session.envelope.Region == "" { // a region need not have the default stream
-		err = s.authorize(sub.home, sub.filter)
+	if _, exists := s.store.Stream(sub.primaryStream); exists || s.session.envelope.Region == "" { // a region need not have the default stream
+		err = s.authorize(sub.primaryStream, sub.filter)
 	}
 	if err != nil || sub.group == "" {
 		return err

@@ -39,7 +39,7 @@ const (
 	maxWillWait         = time.Hour // for a location that is unavailable
 )
 
-// errSessionEnded ends the delay of a will with its publication.
+// errSessionEnded, as the cause of endDelay, publishes a delayed will at once.
 var errSessionEnded = errors.New("a clean start has ended the session")
 
 // wills publishes the wills of connections that have ended.

@@ -5,7 +5,7 @@ import "strings"
 // grantBody is the body that sets an access level of the compatible API.
 const grantBody = `{grant: string}`
 
-// Members with which a user or API key is created, and those that confirm them.
+// The JSON members that give a new user or API key its roles and attributes, and the members of the reply that confirm the roles.
 const (
 	assignmentBody  = `roles?: [string] | <[string]>, attributes?: {...}`
 	assignmentReply = `unlimited: boolean, roles?: [string] | <[string]>`

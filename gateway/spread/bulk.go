@@ -158,7 +158,7 @@ func (c *Collection) ReadEach(ctx context.Context, r Request, keys []value.Value
 }
 
 // ReadFound is ReadEach for a request whose reply leaves out the keys without a row. A key without a region fails it,
-// because the row may exist under its whole key.
+// because the row may exist under a key with a region prefix.
 func (c *Collection) ReadFound(ctx context.Context, r Request, keys []value.Value, locate Locator) ([]Item, error) {
 	parts, err := splitAll(r, keys, locate)
 	if err != nil {

@@ -65,7 +65,7 @@ func (l *Listing) FirstFetched() string {
 
 var errLimitReached = errors.New("the listing has reached its limit")
 
-// Each is the Rows of the listing.
+// Each visits the rows in the listing's range. It has the signature of Rows.
 func (l *Listing) Each(ctx context.Context, visit func(row []byte) error) error {
 	if l.Limit == 0 {
 		return nil

@@ -1,4 +1,5 @@
-// Package spread splits a request about a placed collection into one request for each region, and merges the replies.
+// Package spread splits a request about a placed collection into one request for each region, and merges the replies. A region is a child
+// fabric that only some locations (its members) hold. A placed collection stores its rows in regions, under keys that begin with the region.
 //
 // Each part is an ordinary HTTP request with the client's credential, so the region checks rights, policy and consistency. The
 // parts share no transaction and no snapshot. A read fails unless all its regions answer. A write reports what each region did.
@@ -81,7 +82,7 @@ func (p *Part) decodeError(text []byte) *errcode.Error {
 	return e.WithHelp(body.ErrorHelp)
 }
 
-// malformed quotes nothing of the reply, because the location logs internal errors.
+// malformed returns the error for an unreadable reply. It quotes none of it, because the error is logged, possibly outside the region.
 func (p *Part) malformed() *errcode.Error {
 	return errcode.Fail(errcode.Internal, "the reply of region %s, with status %d, has an unexpected form", p.Region, p.Status)
 }
@@ -106,7 +107,7 @@ type Collection struct {
 	// Send runs the parts concurrently and sets their outcomes.
 	Send func(ctx context.Context, parts []Part)
 	// Admit fails if the policy of a region keeps its rows away from this location. The region enforces that; asking first
-	// keeps a request from being done by halves.
+	// keeps a request from taking effect in only some regions.
 	Admit func(region string) error
 }
 
@@ -185,7 +186,7 @@ func (c *Collection) WriteEverywhere(ctx context.Context, r Request) error {
 	return outcomeOf(c.broadcast(ctx, r))
 }
 
-// outcomeOf returns nil if all parts of a write succeeded. Otherwise its error names the regions that did.
+// outcomeOf returns nil if all parts of a write succeeded. Otherwise its error names the regions where the write took effect.
 func outcomeOf(parts []Part) error {
 	var done, failed []string
 	var failures []*errcode.Error
