@@ -4,7 +4,7 @@ import (
 	"slices"
 )
 
-// addedFunctions exist in both languages, but not in versions without state tables.
+// addedFunctions are available in language 1 and 2. Older releases lack them, so a call marks the program as extended.
 var addedFunctions = append([]Function{
 	{"str", "fillTemplate", "template, value...", "The template with the values in place of `{{1}}`, `{{2}}` and so on, or with the members of one object in place of `{{name}}`.", `FILL_TEMPLATE(@template, @value)`, `str:fillTemplate('{{2}} of {{1}}', 'ten', 3)`, `"3 of ten"`},
 	{"str", "sha256", "text", "The SHA-256 hash of the text in hexadecimal digits.", `NULL_GUARD(SHA256(@text), @text)`, `str:startsWith(str:sha256('abc'), 'ba7816bf')`, `true`},

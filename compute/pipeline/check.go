@@ -57,7 +57,7 @@ func (c *checker) betterPlacement() Placement {
 	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.imported && c.aggregations == nil:
 	case slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Local }):
 		return Everywhere
-	case c.err != nil: // an error that has another cause comes again
+	case c.err != nil: // the default placement may have caused the error; if not, the second pass reports it again
 		return SingleLocation
 	case c.classic && c.Placement == ByOrigin && slices.ContainsFunc(c.Queries, combinesEvents): // its author expects to see all events
 		return SingleLocation

@@ -1,5 +1,6 @@
 package pipeline
 
+// clauses is the source of the section on queries in the reference page. A test runs each example.
 var clauses = []Clause{
 	{"Several queries", "INSERT INTO name ...; INSERT INTO other ... FROM name", "A query can read what another one writes. The stream between them is internal to the program.",
 		`INSERT INTO hot SELECT machine, temperature FROM readings[temperature > 90];

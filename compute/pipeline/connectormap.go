@@ -128,8 +128,8 @@ func (m *mapping) resolve(fields []Field) (hint string) {
 	return ""
 }
 
-// Events turns a reply or a Kafka record into the messages of its source, which are JSON objects. property returns what
-// follows "trp:" in the source's attributes.
+// Events turns a reply or a Kafka record into the messages of its source, which are JSON objects. property looks up
+// a transport property, such as the Kafka offset, which a program names as "trp:NAME".
 func (s *Stream) Events(payload []byte, property func(name string) value.Value) (events [][]byte, err error) {
 	m := &s.Connector.mapping
 	items, err := m.items(payload)

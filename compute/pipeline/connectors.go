@@ -24,7 +24,7 @@ const maxStreamName = 64
 // maxKafkaStreams limits the sources and sinks of Kafka in a program, since each has its own connections and buffers.
 const maxKafkaStreams = 10
 
-// Connector holds the options of a source or sink of Kafka, of a source of replies, or of a sink that can have one.
+// Connector holds the options of a source or sink of Kafka, of a source of replies, or of a sink whose calls can have replies.
 type Connector struct {
 	Kafka        *Kafka   // nil for the others
 	SinkID       string   // pairs a sink with the sources of its replies

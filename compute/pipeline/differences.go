@@ -23,7 +23,7 @@ const (
 	parsesJSON       = "json: functions parse texts"
 )
 
-// differs records a meaning of language 2 that the program depends on.
+// differs records that one of the differences above affects the program.
 func (c *checker) differs(meaning string) { c.differences[meaning] = true }
 
 // warn records a warning for the deployment.
@@ -55,7 +55,7 @@ func (p *Program) languageWarnings() []string {
 		": write @App:language('2') above it, or @App:language('1') to keep its meaning without this warning"}
 }
 
-// findDifferences reports the meanings of language 2 that show in a checked query.
+// findDifferences calls differs for each difference between the languages that affects a checked query.
 func (q *Query) findDifferences(differs func(meaning string)) {
 	expressions := []ast.Expr{q.Filter, q.Having}
 	var matches []ast.Expr // null keys match nothing in either language
@@ -113,8 +113,8 @@ func (q *Query) findDifferences(differs func(meaning string)) {
 	}
 }
 
-// comparesOwnFields reports whether an expression is what condition makes of an equality within one row of a join or pattern.
-// Language 1 lets two nulls pass it.
+// comparesOwnFields reports whether an expression is a == b AND IS_PRESENT(...), as func condition generates it, with a and b from the same
+// join side or pattern stage. In language 1 such an equality is true for two nulls.
 func (s *Stream) comparesOwnFields(e ast.Expr) bool {
 	and, ok := e.(*ast.Binary)
 	if !ok {

@@ -1,5 +1,15 @@
 // Package pipeline parses and checks the language of pipelines: a streaming SQL whose programs read streams and write streams and collections.
 //
+// # Terms
+//
+//   - C8QL is the database's query language. The expressions of a program are translated to its AST.
+//   - The reference system is the service whose API Selvedge is compatible with. Its "classic" syntax uses @source, @sink and @store.
+//   - Language 1 and language 2 are the versions of this language, which a program selects with @App:language; see differences.go.
+//   - A program is "extended" if it has syntax that older releases, those without state tables, reject. All locations must be upgraded to run it.
+//   - A total is an aggregate, such as sum(). A table is a collection. A reply is the response to a sink's HTTP request or saved query.
+//   - At run time, a step processes a batch of events in one transaction, and a fault is the dead letter for an event or row that failed.
+//   - A hint is the part of an error that says what to write instead. A function that returns only a hint returns "" on success.
+//
 // # Guarantees
 //
 //   - A Program that Read returns can be run: its names are known, its expressions are expressions of C8QL over the fields of one row.

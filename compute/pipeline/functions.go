@@ -124,7 +124,7 @@ func path(pos ast.Pos, e ast.Expr) ast.Expr {
 	return expand(computedPath, pos, map[string]ast.Expr{"path": e})
 }
 
-// find looks up a function that all versions have.
+// find looks up a function that all releases have.
 func find(name string, args int) *Function { return findIn(functions, name, args) }
 
 // findIn looks a function up by name, ignoring case. The number of arguments selects among overloads.
@@ -224,7 +224,7 @@ type Aggregate struct {
 	Name, Doc string
 	form      string
 	args      int
-	// kind is the Total.Kind that it uses, if that differs from its name. expression is a C8QL expression that computes
+	// kind is the AggregateCall.Kind that it uses, if that differs from its name. expression is a C8QL expression that computes
 	// the result from @total and from the second argument, @other.
 	kind, expression string
 	defaultArgument  string // the default of an optional second argument

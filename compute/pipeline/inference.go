@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Language 2 infers types, to divide whole numbers as such and to cast columns. Long stands for both types of whole
-// numbers, Double for both others, and the empty type for an unknown one.
+// Language 2 infers types, for integer division and to cast columns. Long stands for INT and LONG,
+// Double for FLOAT and DOUBLE, and the empty type for an unknown one.
 
 func (t Type) widened() Type {
 	switch t {

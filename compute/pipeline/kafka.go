@@ -37,7 +37,7 @@ func (k *Kafka) Secrets() []string {
 	return slices.DeleteFunc([]string{k.PasswordSecret, k.CASecret, k.CertificateSecret, k.KeySecret}, func(name string) bool { return name == "" })
 }
 
-// kafkaProperties are what a source of Kafka can name after "trp:".
+// kafkaProperties are the transport properties of a record, which a source can map to fields as "trp:NAME".
 var kafkaProperties = []string{"topic", "partition", "offset", "key", "event.timestamp"}
 
 // kafkaTuning lists settings of other Kafka clients that change no result.

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// lower rewrites what has no operator of its own, before the statements are checked.
+// lower rewrites constructs that have no runtime operator in terms of those that do, before the statements are checked.
 func (c *checker) lower() {
 	for _, s := range slices.Clone(c.statements) {
 		c.refuseUnusedWindows(s)
@@ -120,7 +120,7 @@ func (c *checker) lowerWindow(s *statement) {
 	}
 }
 
-// precede replaces the window of a statement by a query between it and its input.
+// precede removes the window of s, and inserts the query first between s and its input.
 func (c *checker) precede(s, first *statement) {
 	if s.join != nil || s.each != nil || s.stages != nil || s.events != CurrentEvents {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)

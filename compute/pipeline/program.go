@@ -20,7 +20,7 @@ type Program struct {
 
 	Language    int   // 1 or 2
 	Idle        int64 // the milliseconds after which a drained input is idle, or NeverIdle
-	Provisional int64 // the milliseconds after which a window that only cut-off origins hold emits provisional rows; 0 for never
+	Provisional int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
 	LocalState  bool  // the state of the placement ByOrigin is not replicated
 	Scripts     []Script
 
@@ -105,9 +105,9 @@ type Stream struct {
 
 	at               int // offset in the program text
 	form             form
-	inner            *partition
+	inner            *partition // the PARTITION WITH block of a #stream; nil for other streams
 	written, read    bool
-	stored, inferred bool
+	stored, inferred bool        // stored: declared as more than a plain STREAM, so never internal; inferred: a query defines its fields
 	onError          bool        // it has OnError.action = 'stream'
 	lookupFields     []string    // the fields by which queries look up documents of the table; an empty one for all documents
 	keyName          string      // the name of the field Key, as it was written
@@ -211,7 +211,7 @@ type Side struct {
 	Filter ast.Expr   // over the joined row, using only this side's fields; nil for none
 	Kind   WindowKind // Sliding, LastRows, or empty for a side whose rows are matched on arrival and not kept
 	Size   int64
-	Outer  bool // a row without a match on arrival is emitted with nulls
+	Outer  bool // a row without a match is emitted with nulls: on arrival in language 1, on leaving its window in language 2
 	// JoinField must equal the JoinField of the other side; On includes this condition. Nil for none.
 	JoinField *ast.Variable
 }
@@ -226,7 +226,7 @@ type Join struct {
 	// Periods is nil unless Table is that of an aggregation. It has the two times of WITHIN, and then what On requires
 	// of the first values of GROUP BY. All are over the fields of Stream.
 	Periods []ast.Expr
-	when    *ast.Variable
+	when    *ast.Variable // the event time of the joined row
 }
 
 // Pattern matches rows that follow each other.

@@ -9,6 +9,7 @@ import (
 
 // Totals reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time, the
 // values of GROUP BY, and what is computed from those. groups lists the fields of inputs and tables that these values come from, as "collection.field".
+// Callers use it to enforce data residency policies that let only aggregates leave a region.
 func (p *Program) Totals(s *Stream) (groups []string, ok bool) {
 	t := totalsProof{program: p, proven: map[*Stream]bool{}, traced: map[*Field]bool{}}
 	if !t.stream(s) {

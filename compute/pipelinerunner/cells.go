@@ -36,7 +36,7 @@ func (p *Processor) wantsCells() bool {
 	return p.cursor == nil || p.stored.hasTable() || p.tables.Replicates()
 }
 
-// open continues from the stored record, without anything that later steps have done. It converts a version 1 record if it can.
+// open loads the state of the stored record, and discards uncommitted changes. It converts a version 1 record if it can.
 func (p *Processor) open(v *fabric.View) (err error) {
 	switch {
 	case p.wantsCells():
@@ -138,8 +138,8 @@ func (c *cells) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
 	return next, writes
 }
 
-// levelWrite accompanies the first version 2 record of a partition. Locations learn from a write of replicated cells that the fabric has
-// feature.Cells for good, and a partition without state, or with local state, has no other.
+// levelWrite returns a no-op write of replicated cells, to commit with the first version 2 record of a partition. Such a write tells all
+// locations that feature.Cells is permanently enabled. A partition without replicated state would otherwise never make one.
 func (c *Cursor) levelWrite() fabric.CellsWrite {
 	return fabric.CellsWrite{Table: fabric.SubscriptionTable(c.Declaration, c.SubscriptionID, ""), Drop: true}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // A pipeline that gets a new program continues from the state that the previous program stored: unchanged queries keep their windows and aggregates.
-// Reading that state takes the program that wrote it, so a definition keeps its earlier programs.
+// Decoding that state requires the program that wrote it, so a definition keeps its earlier programs.
 
 // Limits of the earlier programs of a definition. A partition whose state fits none of them keeps only its position.
 const (

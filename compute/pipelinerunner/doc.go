@@ -1,20 +1,32 @@
 // Package pipelinerunner runs the pipelines of a fabric. Package pipeline parses their programs, and package flow computes their rows.
 //
+// # Terms
+//
+//   - A step processes one batch of input messages (events) in one transaction. Rows are its results.
+//   - A fault is a dead letter: a message in the stream NAME-faults about an event or row that the pipeline could not handle.
+//   - A global subscription is a consumer group across locations. One location at a time owns each of its partitions.
+//   - A state table is the key-value store for the windows and aggregates of one partition. A cell is one of its entries.
+//   - The record of a partition is its stored checkpoint, which names its state table. The older "version 1" record holds the state inline.
+//   - An origin identifies one incarnation of a location, from joining the fabric until it leaves, is evicted or is restored. Then it is closed.
+//   - A link copies between Kafka and a stream. The outbox is the stream of pending HTTP requests and calls of saved queries.
+//   - A region is a child fabric for data that only some locations may store. A "placed" stream or collection is stored in regions.
+//
 // # Layers
 //
 //   - A Definition is a pipeline as it is stored.
-//   - A Processor takes one partition of the input through the program. It reads views and returns what to commit, and it has no goroutine, clock or
-//     fabric, so the simulator drives it too.
+//   - A Processor takes one partition of the input through the program. It reads from a snapshot (fabric.View) and returns what to commit.
+//     It has no goroutine or clock, so the deterministic simulator can drive it too.
 //   - A Runner keeps one pipelineRun going for each active Definition. A pipelineRun has one partitionRun for each partition that this location
-//     owns, which commits the steps of its Processor. They take turns, and share one reader.
+//     owns. Each partitionRun commits the steps of one Processor. They run round-robin on one goroutine, and share the decoded input.
 //
 // # Guarantees
 //
-// A step is one transaction. It holds the positions in all input streams, the changed cells of the state table, the rows and the faults, so each message takes
-// effect once, whichever location continues. The fabric refuses the step of a location that has lost its partition.
+// A step commits the input positions, the changed cells, the rows and the faults atomically, so each message takes effect exactly once,
+// even after a failover. Ownership fences the commit: it fails at a location that no longer owns the partition.
 //
 // # Placement
 //
-// A pipeline has a global subscription of one input stream, and each partition has a record that names its state table. With the
-// placement "everywhere" it has no subscription: each location processes all messages and has a local record and table.
+// A program's placement says how its input is partitioned: by "origin", by "key" (hashed into key groups), or not at all ("one").
+// The pipeline has a global subscription of only one input stream; the records hold its positions in the others.
+// With the placement "everywhere" it has no subscription: each location processes all messages and has a local record and table.
 package pipelinerunner

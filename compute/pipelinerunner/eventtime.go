@@ -17,7 +17,7 @@ import (
 const (
 	// minWait keeps a reorder buffer, which has a row due every millisecond, from committing that often.
 	minWait = 10 * time.Millisecond
-	// stalledWait replaces minWait while the clocks stand still, as they do during a cut.
+	// stalledWait replaces minWait while the clocks stand still, as they do during a network partition.
 	stalledWait = 50 * time.Millisecond
 )
 
@@ -28,7 +28,7 @@ type horizon struct {
 	closed       []clock.Origin
 }
 
-// describe sets the horizon of a step, which leaves some events of the read for later.
+// describe copies the horizon into a step. later are the events that have been read but are left for a later step.
 func (h *horizon) describe(step *flow.Step, later []flow.Event) {
 	h.uptoAt = cmp.Or(h.uptoAt, step.Now)
 	step.Upto, step.UptoAt, step.Closed, step.Unread = h.upto, h.uptoAt, h.closed, withSources(h.unread, later)
@@ -65,7 +65,7 @@ func (p *Processor) wait() time.Duration {
 	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
 }
 
-// findHorizon completes a read.
+// findHorizon sets p.horizon after a read: which origins are closed, and which still have unread messages.
 func (p *Processor) findHorizon(v *fabric.View, upto int64) error {
 	p.horizon = horizon{upto: upto}
 	for _, m := range p.members.Closed() {
@@ -123,7 +123,7 @@ func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error
 	return ends.last, err
 }
 
-// holdIn names the clock that holds the watermark of a record.
+// holdIn returns the input and location that hold back the watermark in a partition's record.
 func holdIn(stored []byte, plan *flow.Plan, members member.Table) Hold {
 	r, err := decodeRecord(stored)
 	source, ok := plan.HeldBy(r.flow)
@@ -149,7 +149,7 @@ func withRevision(properties []byte, pipelineName, table string, r *flow.Revisio
 	return value.AppendJSON(nil, value.Lazy(properties).With(revisionProperty, value.String(string(r.Kind))).With(rowIDProperty, id))
 }
 
-// isFinal reports whether a message is neither a provisional row nor its retraction. Pipelines read no others.
+// isFinal reports whether a message is neither a provisional row nor its retraction. Pipelines skip messages that are not final.
 func isFinal(properties []byte) bool {
 	if len(properties) == 0 {
 		return true

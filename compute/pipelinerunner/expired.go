@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Each location deletes expired messages itself, and counts those that a subscription still needed. Only the origin may know the rows of a
-// location that was cut off, so each location reports its own count. It stores the last one in reserved.PipelineStates:
+// Each location deletes expired messages itself, and counts those that a subscription still needed. The rows of a disconnected location can
+// expire before they are replicated, so each location reports its own count. It stores the count that it last reported in reserved.PipelineStates:
 //
 //	ID:expired  {"subscription": ID, "count": N}
 const expiredSuffix = ":expired"

@@ -18,7 +18,8 @@ import (
 // hasFixedPartitions reports whether the partitions of the program's subscription have local state.
 func (p *Program) hasFixedPartitions() bool { return p.subscribed != "" && p.plan.Program.LocalState }
 
-// localPrefix begins the names of the local tables that an incarnation has written. They outlast it, although its last steps may not.
+// localPrefix begins the names of the local tables that an incarnation has written. A later incarnation must not reuse them,
+// because they can contain the effects of steps that the fabric has discarded.
 func localPrefix(writer clock.Origin) string { return writer.String() + "/" }
 
 // CheckLocations refuses a list of locations for a pipeline whose partitions cannot move.

@@ -11,12 +11,12 @@ import (
 // Each message wakes the pipeline, but concerns one partition. The others stay idle: they skip the message, without the checks of ownership
 // and time that a step begins with.
 
-// idleFor lets a partition skip its turns until its next step is due, or its ownership has to be checked again.
+// idleFor marks a partition as idle until its next step is due, or its ownership has to be checked again.
 func (r *partitionRun) idleFor(delay time.Duration) {
 	r.idleUntil = r.Clock.Monotonic() + min(delay, partition.PollInterval)
 }
 
-// idleTimeLeft returns for how long the partition needs no step, or 0. After an error it needs one, which reports it.
+// idleTimeLeft returns for how long the partition needs no step, or 0. It returns 0 on an error, so that the next step reports the error.
 func (r *partitionRun) idleTimeLeft() time.Duration {
 	left := r.idleUntil - r.Clock.Monotonic()
 	if left <= 0 || r.processor.Pending() > 0 {

@@ -34,7 +34,7 @@ func (d *Definition) Secrets() []string {
 	return secrets
 }
 
-// links lists the sources and sinks of Kafka, and the sinks that only earlier programs have, whose rows may still wait.
+// links lists the Kafka sources and sinks of the current program, and the sinks that deployments have removed, which may still have unsent rows.
 func (d *Definition) links() (current, former []*pipeline.Stream) {
 	current = kafkaStreams(d.Text)
 	for _, text := range d.earlierPrograms() {
@@ -62,7 +62,7 @@ func (r *Runner) linkTasks(d Definition) (tasks []compute.Task) {
 	current, former := d.links()
 	for i, s := range slices.Concat(current, former) {
 		tasks = append(tasks, compute.Task{Name: d.Name + linkInfix + s.Target, Version: d, Run: func(ctx context.Context, healthy func()) error {
-			l := link{Config: &r.cfg, def: &d, stream: s, former: i >= len(current), healthy: healthy}
+			l := link{Config: &r.cfg, def: &d, stream: s, sinkRemoved: i >= len(current), healthy: healthy}
 			return l.run(ctx)
 		}})
 	}
@@ -77,7 +77,8 @@ func OwnerOf(stream string) (name string, ok bool) {
 	return pipeline.ConnectorOwner(stream)
 }
 
-// Trusts reports whether the pipeline takes the messages of a stream for its own: it sends them to a sink, or reads them as replies or records.
+// Trusts reports whether the pipeline assumes that it has itself published the messages of a stream: it sends them to a sink, or reads them
+// as replies or Kafka records.
 func (d *Definition) Trusts(stream string) bool {
 	if stream == d.Name+OutboxSuffix {
 		return d.HasOutbox()

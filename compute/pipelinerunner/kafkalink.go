@@ -25,32 +25,34 @@ import (
 )
 
 const (
-	linkRecords = 5000    // in one commit of a link
-	linkBytes   = 2 << 20 // likewise
+	maxLinkRecords = 5000    // the number of records at which a link ends a batch
+	maxLinkBytes   = 2 << 20 // the size at which it does so
 
 	linkInterval    = time.Second      // how often a link checks who owns its partition
-	failureInterval = 30 * time.Second // how often a link stores a failure whose text keeps changing
+	failureInterval = 30 * time.Second // the minimum time between two updates of linkState.Failure
 )
 
-// linkState is the stored state of a link.
+// linkState is the checkpoint of a link. It is replicated as JSON in the record of the link's partition.
 type linkState struct {
-	Offsets  kafka.Offsets `json:"offsets,omitempty"`
-	Expired  uint64        `json:"expired,omitempty"`  // the unsent rows that a fault has reported
-	Failure  string        `json:"failure,omitempty"`  // why the link waits, for the status at other locations
+	Offsets  kafka.Offsets `json:"offsets,omitempty"`  // where a source continues in Kafka
+	Expired  uint64        `json:"expired,omitempty"`  // how many rows of a sink expired unsent and are already reported
+	Failure  string        `json:"failure,omitempty"`  // the error that blocks the link, stored so that other locations can show it
 	FailedAt int64         `json:"failedAt,omitempty"` // Unix milliseconds
 }
 
-// link is one run of a link at this location. It ends at its first error, and the next one starts from what is stored.
+// link copies records between Kafka and the stream that buffers one source or sink of a pipeline. Every location starts a link, but only one
+// copies: the stream has a subscription with a single partition, whose ownership serves as leader election and fences commits.
+// A link stops at its first error. The supervisor then starts a new one, which resumes from the stored linkState.
 type link struct {
 	*Config
-	def     *Definition
-	stream  *pipeline.Stream
-	former  bool // only an earlier program has the sink
-	healthy func()
+	def         *Definition
+	stream      *pipeline.Stream
+	sinkRemoved bool   // a deployment has removed the sink, and the link only drains its remaining rows
+	healthy     func() // tells the supervisor that the link works
 
 	subscription *partition.Subscription
-	state        linkState // as it is stored
-	record       []byte    // its encoding
+	state        linkState // as last loaded or committed
+	record       []byte    // the stored bytes of state, for detecting commits of other locations
 
 	// These are set once this location owns the partition.
 	owned   *partition.Owned
@@ -62,7 +64,7 @@ type link struct {
 func (l *link) run(ctx context.Context) (err error) {
 	l.subscription, err = partition.Lookup(stream.NewLog(l.Fabric, l.stream.Target, ""), l.def.linkSubscription())
 	if errors.Is(err, delivery.ErrGone) || err == nil && l.subscription == nil {
-		if l.former {
+		if l.sinkRemoved {
 			return nil
 		}
 		return errcode.Fail(errcode.SubscriptionNotFound, "the position of %s in the stream %s was removed: deploy the pipeline again", l.stream.Name, l.stream.Target)
@@ -79,21 +81,22 @@ func (l *link) run(ctx context.Context) (err error) {
 	return err
 }
 
-// acquire waits until this location owns the partition. Until then it fails with the failure that the owner has stored.
+// acquire waits until this location owns the partition. If another owner has stored a failure, acquire returns it as an error,
+// so that the pipeline's status shows it here too.
 func (l *link) acquire(ctx context.Context) error {
 	set, interval := l.Streams.Set(l.subscription), linkInterval
-	if l.former {
+	if l.sinkRemoved {
 		interval = idleInterval
 	}
 	for {
-		if err := l.claim(ctx, set); err != nil {
+		if err := l.tryAcquire(ctx, set); err != nil {
 			return err
 		}
 		if err := l.loadState(); err != nil || l.owned != nil {
 			return err
 		}
 		if l.state.Failure != "" {
-			return shownError(l.state.Failure)
+			return statusError(l.state.Failure)
 		}
 		l.healthy()
 		if err := env.Sleep(ctx, l.Clock, interval); err != nil {
@@ -102,8 +105,9 @@ func (l *link) acquire(ctx context.Context) error {
 	}
 }
 
-// claim opens the partition if this location owns it. The partition stays at its home as long as that may run the pipeline.
-func (l *link) claim(ctx context.Context, set *partition.Set) error {
+// tryAcquire sets l.owned if this location owns the partition. Otherwise it requests ownership, unless the partition's home (the only location
+// that can write its record) is another current member that is allowed to run the pipeline.
+func (l *link) tryAcquire(ctx context.Context, set *partition.Set) error {
 	if err := l.subscription.Verify(); err != nil || !l.def.RunsAt(l.Location) {
 		return err
 	}
@@ -147,10 +151,10 @@ func (l *link) copy(ctx context.Context) (err error) {
 	if l.stream.Input {
 		return (&sourceLink{link: l}).read(ctx)
 	}
-	return (&sinkLink{link: l, limit: linkRecords}).write(ctx)
+	return (&sinkLink{link: l, limit: maxLinkRecords}).write(ctx)
 }
 
-// readSecrets precedes each connection, so a changed password takes effect once the old one fails.
+// readSecrets loads the Kafka credentials. It runs before each connection, so a changed password takes effect once the old one fails.
 func (l *link) readSecrets(ctx context.Context) (err error) {
 	for _, name := range l.cluster.Secrets() {
 		if l.cluster.Credentials[name], err = function.ReadSecret(ctx, l.Fabric, name); err != nil {
@@ -160,13 +164,13 @@ func (l *link) readSecrets(ctx context.Context) (err error) {
 	return nil
 }
 
-// verify fails if the link may commit nothing, so that it does not act on Kafka either.
+// verify fails if the link is not allowed to commit. Callers check it first, to avoid work in Kafka that they could not checkpoint.
 func (l *link) verify() error {
 	return errors.Join(l.Fabric.WritesRefused(), l.subscription.Verify(), l.owned.Verify())
 }
 
-// failure turns an error of the cluster into the status of the pipeline at all locations.
-func (l *link) failure(ctx context.Context, cause error) error {
+// recordFailure stores an error in the linkState, so that the pipeline's status shows it at all locations. It returns the error that ends the link.
+func (l *link) recordFailure(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -180,21 +184,22 @@ func (l *link) failure(ctx context.Context, cause error) error {
 			return err
 		}
 	}
-	return shownError(text)
+	return statusError(text)
 }
 
 func (l *link) newOutput() *Output {
 	return &Output{pipeline: l.def.Name, maxMessageBytes: l.Fabric.Limits().DocumentBytes}
 }
 
-// commit stores messages, the position in the link's stream and the state in one transaction. turn may be nil.
+// commit stores messages, the position in the link's stream and the state in one transaction.
+// turn is the caller's CPU slot in the scheduler of tenants, or nil.
 func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto subscription.ID, state linkState) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	if err := AddSources(ctx, l.Fabric, l.def.Name, l.plan.Program); err != nil { // a stream may have been created again
+	if err := AddSources(ctx, l.Fabric, l.def.Name, l.plan.Program); err != nil { // a recreated stream has lost its read restrictions
 		return stream.CommitError(err)
 	}
-	// The home of the partition can leave and return without a new term, and another location may have committed offsets in between.
+	// The partition can move to another location and back within one term (ownership epoch), so fencing alone would miss that location's commits.
 	if stored, err := l.storedRecord(); err != nil || !bytes.Equal(stored, l.record) {
 		return cmp.Or(err, delivery.ErrRepositioned)
 	}
@@ -205,7 +210,7 @@ func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto sub
 	if positions[0].Partition.State, err = json.Marshal(state); err != nil {
 		return err
 	}
-	// The next run has the same term, so the outcome has to be certain before that run reads the state.
+	// A restarted link keeps the term, so nothing would fence a commit that is still in flight. Certain waits for the outcome even after ctx ends.
 	if _, err := l.Fabric.Commit(ctx, fabric.Transaction{Turn: turn, Messages: out.Messages(), Positions: positions, Certain: true}); err != nil {
 		return stream.CommitError(err)
 	}
@@ -214,5 +219,5 @@ func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto sub
 	return nil
 }
 
-// shownError returns an error whose text the status of a pipeline shows. The status hides the text of errors from outside errcode.
-func shownError(text string) error { return &errcode.Error{Code: errcode.Internal, Message: text} }
+// statusError returns an error whose text the status of a pipeline shows. The status hides the text of errors from outside errcode.
+func statusError(text string) error { return &errcode.Error{Code: errcode.Internal, Message: text} }

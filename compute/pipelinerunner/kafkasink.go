@@ -21,11 +21,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// copyTimeout is how long rows wait for a second location before the status says so.
+// copyTimeout is how long a sink waits for its rows to reach a second location before it reports a failure.
 const copyTimeout = 3 * time.Second
 
-// sinkLink sends the rows in the stream of a sink to Kafka. It commits there first, and then its position here. If it stops in between,
-// the mark in Kafka tells the next run which rows to skip.
+// sinkLink sends the rows in the stream of a sink to Kafka. It commits in Kafka first, and then its position in the fabric. If it stops in between,
+// the sentMark that it has stored in Kafka tells the next run which rows to skip.
 type sinkLink struct {
 	*link
 	sink  *kafka.Sink // nil while it is not connected
@@ -45,7 +45,7 @@ func (l *sinkLink) write(ctx context.Context) error {
 			return err
 		case more:
 			continue
-		case l.former: // a location that is cut off may still add rows
+		case l.sinkRemoved: // a location that is cut off may still add rows
 			l.disconnect()
 		}
 		timer.Reset(idleInterval)
@@ -91,11 +91,11 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	if err := l.awaitSecondCopy(ctx, scanned.Messages); err != nil {
-		return false, l.failure(ctx, err)
+		return false, l.recordFailure(ctx, err)
 	}
-	if l.sink == nil && (!l.former || len(scanned.Messages) > 0) {
+	if l.sink == nil && (!l.sinkRemoved || len(scanned.Messages) > 0) {
 		if err := l.connect(ctx); err != nil {
-			return false, l.failure(ctx, err)
+			return false, l.recordFailure(ctx, err)
 		}
 	}
 	out := l.newOutput()
@@ -106,9 +106,9 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 		var refused *kafka.RefusedError
 		switch err := l.sink.Send(ctx, records, l.sent.String()); {
 		case err == nil:
-			l.limit = min(2*l.limit, linkRecords)
+			l.limit = min(2*l.limit, maxLinkRecords)
 		case !errors.As(err, &refused):
-			return false, l.failure(ctx, err)
+			return false, l.recordFailure(ctx, err)
 		case len(scanned.Messages) > 1:
 			l.disconnect()
 			l.limit = max(1, refused.Index)
@@ -146,7 +146,7 @@ func (l *sinkLink) reportExpired(ctx context.Context) error {
 	return l.commit(ctx, nil, out, l.owned.Position.Upto, next)
 }
 
-// awaitSecondCopy waits until rows would survive the loss of this location. Otherwise its heir would compute them again, under ids that the mark
+// awaitSecondCopy waits until rows would survive the loss of this location. Otherwise the next owner would compute them again, under ids that the mark
 // does not cover. The rows of other locations already have two copies.
 func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Message) error {
 	self, _ := l.Fabric.Membership()
@@ -169,7 +169,7 @@ func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Mess
 
 // scan reads the rows of the next transaction, from no more origins than a mark holds.
 func (l *sinkLink) scan() (delivery.Scanned, error) {
-	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: l.limit, MaxBytes: linkBytes, Exact: true,
+	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: l.limit, MaxBytes: maxLinkBytes, Exact: true,
 		Wanted: func(m *delivery.Message) bool { return l.owned.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }}
 	scanned, err := scan.Run(l.owned.Read, nil)
 	origins := map[clock.Origin]bool{}
@@ -260,7 +260,7 @@ func (m sentMark) String() string {
 	return strings.Join(ids, ",")
 }
 
-// add moves the mark past a row, and reports whether it was still before it.
+// add advances the mark to a row. It returns false if the mark already covers the row.
 func (m *sentMark) add(stamp clock.Stamp, index uint32) bool {
 	if i := slices.IndexFunc(*m, func(r sentRow) bool { return r.stamp.Origin == stamp.Origin }); i >= 0 {
 		if last := (*m)[i]; stamp.Less(last.stamp) || stamp == last.stamp && index <= last.index {
@@ -272,7 +272,7 @@ func (m *sentMark) add(stamp clock.Stamp, index uint32) bool {
 	return true
 }
 
-// forgetDiscarded moves the mark back to the rows that still exist, and reports whether it had others.
+// forgetDiscarded moves the mark back to the rows that still exist, and reports whether an eviction or restore has discarded sent rows.
 func (m *sentMark) forgetDiscarded(f *fabric.Fabric) (discarded bool) {
 	var kept sentMark
 	for _, row := range *m {

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// A source checks the backlog of its pipeline after this many events, and waits while that is larger. The rest waits in Kafka.
+	// A source checks the backlog of its pipeline after this many events, and pauses until the backlog is below this number.
 	maxSourceBacklog = 50_000
 	backlogInterval  = 100 * time.Millisecond
 
@@ -37,10 +37,10 @@ type sourceLink struct {
 
 func (l *sourceLink) read(ctx context.Context) (err error) {
 	if err := l.readSecrets(ctx); err != nil {
-		return l.failure(ctx, err)
+		return l.recordFailure(ctx, err)
 	}
 	if l.source, err = kafka.OpenSource(ctx, l.cluster, l.state.Offsets); err != nil {
-		return l.failure(ctx, err)
+		return l.recordFailure(ctx, err)
 	}
 	defer l.source.Close()
 	if l.state.Offsets == nil { // at once, because "latest" would mean a later offset to the next run
@@ -53,7 +53,7 @@ func (l *sourceLink) read(ctx context.Context) (err error) {
 			return err
 		}
 		if err := l.source.Wait(ctx); err != nil || ctx.Err() != nil {
-			return l.failure(ctx, err)
+			return l.recordFailure(ctx, err)
 		}
 		if err := l.step(ctx); err != nil {
 			return err
@@ -112,7 +112,7 @@ func (l *sourceLink) step(ctx context.Context) error {
 		for i := range out.batches {
 			count, bytes = count+out.batches[i].count, bytes+len(out.batches[i].data)
 		}
-		return count < linkRecords && bytes < linkBytes
+		return count < maxLinkRecords && bytes < maxLinkBytes
 	})
 	next := linkState{Offsets: l.source.Offsets()}
 	if len(out.batches) == 0 && reflect.DeepEqual(next, l.state) {
@@ -122,7 +122,7 @@ func (l *sourceLink) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, nextBatch, err := v.Bounds(coll) // the link reads nothing of its stream, so its position must not hold the retention
+	_, nextBatch, err := v.Bounds(coll) // the link reads nothing of its stream, so its position must not keep messages from expiring
 	if closeView(v); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (l *sourceLink) add(out *Output, r *kafka.Record) {
 	if err != nil {
 		fault(err.Error())
 	}
-	if len(events)*len(r.Key) > linkBytes {
+	if len(events)*len(r.Key) > maxLinkBytes {
 		fault("the key is too long to be repeated for each event of the record")
 		return
 	}

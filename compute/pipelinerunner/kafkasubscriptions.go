@@ -15,10 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// The subscription of a link is created before its definition is stored. A sink that a program removes keeps it for as long as the definition has
-// the earlier program, because another location may add the sink again at any moment.
+// The subscription of a link is created before its definition is stored. A removed sink keeps its subscription for as long as
+// Definition.earlier has the program that declared it, because another location may add the sink again at any moment.
 
-// deploymentTime is longer than any deployment takes from its subscriptions to its definition.
+// deploymentTime is an upper bound of the time that a deployment takes from creating its subscriptions to storing its definition.
 const deploymentTime = 30 * time.Minute
 
 // linkSubscription names the subscriptions of the pipeline's links. A pipeline that is dropped and created again gets new ones.
@@ -43,7 +43,8 @@ func (c linkChange) removed() []*pipeline.Stream {
 	return slices.DeleteFunc(links, func(s *pipeline.Stream) bool { return hasTarget(kept, s.Target) })
 }
 
-// DeclareLinks calls subscribe for each link of a new definition. It refuses a definition that has no room for the program of a sink with unsent rows.
+// DeclareLinks calls subscribe for each link of a new definition. It fails if a removed sink has unsent rows and the program
+// that declared the sink no longer fits into Definition.earlier.
 func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definition, subscribe func(stream, name, from string) error) error {
 	change := linkChange{previous, d}
 	for _, s := range change.removed() {
@@ -87,7 +88,7 @@ func ReleaseLinks(ctx context.Context, db compute.Database, d, next *Definition)
 	return err
 }
 
-// ReleaseUnusedLinks undoes DeclareLinks if the deployment has failed, even after its caller has left.
+// ReleaseUnusedLinks undoes DeclareLinks if the deployment has failed, even if ctx is canceled.
 func ReleaseUnusedLinks(ctx context.Context, env compute.Env, d *Definition) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()

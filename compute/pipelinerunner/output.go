@@ -28,9 +28,9 @@ type Output struct {
 
 	// Only a step in a region has these.
 	region        *regionStep
-	exports       []fabric.Write // to the outbox
-	subject       string         // the data subject of the current row or event; may be empty
-	subjectClosed bool
+	exports       []fabric.Write // rows queued for export to the parent fabric
+	subject       string         // the data subject: the person whom the current row or event is about; may be empty
+	subjectClosed bool           // that person's data was erased, or has left the region
 }
 
 // outputBatch holds the messages of a step for one stream.
@@ -140,6 +140,7 @@ func plainText(v value.Value) string {
 }
 
 // nextDepth returns the properties of a message that is derived from messages of the given depth.
+// The depth is a hop count through pipelines and functions, which ends loops.
 func nextDepth(depth uint8) []byte {
 	return value.AppendJSON(nil, value.Object(value.Member{Name: rows.DepthProperty, Value: value.String(strconv.Itoa(int(depth) + 1))}))
 }

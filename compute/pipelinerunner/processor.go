@@ -44,7 +44,7 @@ type Processor struct {
 	consumed int                 // how many of the events run has taken
 	more     bool                // the inputs have messages after the events
 	horizon  horizon
-	members  member.Table // from before the view of the next read, which thus has the whole logs of the closed ones
+	members  member.Table // read before the view of the next Read opens, so that the view has the whole log of each closed origin
 	lastWait int64        // flow.Run.Wait after the previous step
 
 	committedAt time.Duration // the time of the last commit

@@ -46,14 +46,15 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 		maxMessageBytes: maxMessageBytes, log: log}, nil
 }
 
-// NextRound is called after each processor has had its turn. It frees the batches that they no longer read.
+// NextRound is called after each round-robin pass over the processors. It frees the batches that they no longer read.
 func (p *Program) NextRound() { p.reader.nextRound() }
 
 // stateful reports whether the program keeps anything from one event to the next.
 func (p *Program) stateful() bool { return len(p.plan.Lost(nil)) > 0 }
 
-// resume restores what this program or an earlier one has stored, or fails with flow.ErrState if none has. adopted reports that it was not this one.
-// The view must not be older than the record. The table is nil below feature.Cells.
+// resume restores what this program or an earlier one has stored, or fails with flow.ErrState if none has.
+// adopted is true if another program has stored the state.
+// The view must not be older than the record. The table is nil until all members support feature.Cells.
 func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run *flow.Run, adopted bool, err error) {
 	resume, adopt := p.plan.Resume, p.plan.Adopt
 	if table != nil {

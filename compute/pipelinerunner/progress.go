@@ -12,15 +12,15 @@ type Status struct {
 	Counts    flow.Counts
 	Bytes     int64 // the size of the state
 	InCells   bool  // the state is in a table
-	Lost      bool  // it has begun again without its local cells
+	Lost      bool  // the partition has lost its unreplicated state, and restarted empty
 	Watermark int64 // in Unix milliseconds; 0 for none
 	HeldBy    Hold
 }
 
-// Hold names the clock that holds a watermark. It is zero if none does.
+// Hold names the input stream and publishing location whose event time holds back a watermark. It is zero if there is none.
 type Hold struct{ Stream, Location string }
 
-// Describe decodes the record of a partition. It omits HeldBy, which takes the program.
+// Describe decodes the record of a partition. It omits HeldBy, which requires the compiled program.
 func Describe(stored partition.Record) (Status, error) {
 	r, err := decodeRecord(stored.State)
 	s := Status{Counts: flow.CountsIn(r.flow), InCells: r.hasTable(), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow))}

@@ -17,8 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CheckDrop refuses to discard the subscription of a pipeline that has provisional rows, or may still emit some. Only the owner of a
-// partition can retract them, and it may be cut off. With the placement "everywhere", each location retracts its own after the drop.
+// CheckDrop refuses to discard the subscription of a pipeline that has provisional rows (early results of open windows), or may still
+// emit some. Only the owner of a partition can retract them, and it may be unreachable.
+// With the placement "everywhere", each location retracts its own after the drop.
 func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	plan, err := Compile(d.Text)
 	if err != nil || d.SubscribedStream(plan) == "" {
@@ -27,7 +28,7 @@ func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	return checkDiscard(f, d, plan, "the pipeline cannot be dropped, or lose all its inputs,")
 }
 
-// CheckStreamDrop is CheckDrop for a stream, which takes the subscriptions of pipelines and their state with it. It ignores a name
+// CheckStreamDrop is CheckDrop for a stream, because dropping it deletes the subscriptions and state of its pipelines. It ignores a name
 // that is not that of a stream.
 func CheckStreamDrop(f *fabric.Fabric, name string) error {
 	if coll, exists := f.Collection(name); !exists || coll.Stream == nil {

@@ -15,7 +15,7 @@ import (
 const messageBytes = 128
 
 // reader decodes the batches of a pipeline's inputs for all its partitions at this location, and routes their messages to the key groups.
-// The partitions take turns in rounds, in which they read the same batches, so it keeps a batch until a round has not asked for it.
+// The partitions run round-robin and read the same batches, so a batch stays cached until a whole round has not read it.
 type reader struct {
 	round, lastRound map[batchID]*routedBatch
 }

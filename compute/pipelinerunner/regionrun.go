@@ -101,7 +101,8 @@ type regionStep struct {
 	failed error // makes the step wait
 }
 
-// beginScope checks the placements after each change of the schema, because a collection can be dropped and created with another.
+// beginScope returns the regionStep for the next step, or nil outside regions. It checks the program again after each change of the schema,
+// because a collection can be recreated in other regions.
 func (r *pipelineRun) beginScope() (*regionStep, error) {
 	d := &r.program.def
 	if !d.Scope.Regional() && !r.Fabric.Schema().HasPlaced() {
@@ -195,7 +196,7 @@ func (s *regionStep) exports(row *flow.Row) bool {
 	return global
 }
 
-// setSubject sets the data subject of the following faults and messages, from a key or else from a row.
+// setSubject sets the data subject (the person whom the data is about) of the following faults and messages, from a key or else from a row.
 func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 	if o.region == nil {
 		return

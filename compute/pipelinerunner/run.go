@@ -22,7 +22,7 @@ const idleInterval = 10 * time.Second
 type pipelineRun struct {
 	*Config
 	program *Program
-	core    *fabric.Core  // the core whose batch numbers the processors hold
+	core    *fabric.Core  // the fabric's core at the start; installing a snapshot replaces it and renumbers the batches
 	wake    chan struct{} // holds one element when the next step should not wait
 
 	checked *schema.Schema                      // of the parent, when global was computed

@@ -39,7 +39,7 @@ func retryPolicy() backoff.Policy {
 type Runner struct {
 	cfg        Config
 	supervisor *compute.Supervisor
-	plans      sync.Map // has a value of type compiled for the text of a program
+	plans      sync.Map // the cache of Plan: program text -> compiled
 }
 
 // New returns a runner that has not started.
@@ -147,7 +147,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 }
 
 // removeObsolete removes the local states and subscriptions that became obsolete while no runner was active, because they would keep
-// their cells and messages forever. Later cleanUp does that.
+// their cells and messages forever. While the runner is active, cleanUp removes them.
 func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
 	// A definition is stored before the subscription of its outbox. Reading in the opposite order never takes a new subscription for an obsolete one.
 	stored, err := r.cfg.StoredSubscriptions(SubscriptionPrefix)

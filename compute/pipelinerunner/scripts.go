@@ -19,7 +19,7 @@ import (
 
 // Limits of the JavaScript of a program, besides those of the sandbox for each call.
 const (
-	scriptStepTime   = 100 * time.Millisecond // after so much, a step takes no further event, and gives back the tenant's turn
+	scriptStepTime   = 100 * time.Millisecond // after this much time in scripts, a step takes no further event and yields the CPU
 	scriptEventTime  = 10 * time.Second       // of computing, for an event that causes many calls
 	maxArgumentBytes = 4 << 20
 )
@@ -28,12 +28,12 @@ const (
 type scriptCalls struct {
 	ctx       context.Context
 	env       *compute.Env
-	pipeline  string // empty in a trial, which shares no variables with a running pipeline
+	pipeline  string // empty in a dry run, which shares no variables with a running pipeline
 	declared  []pipeline.Script
 	functions map[string]*sandbox.Function
 
 	elapsed, computed time.Duration
-	err               error // the sandbox has failed through no fault of an event, so the step must not be committed
+	err               error // the sandbox has failed for a reason unrelated to the event, so the step must not be committed
 }
 
 // attachScripts lets a step call the functions of a program. The caller checks the field err after the step.

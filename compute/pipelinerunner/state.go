@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A partition stores a record beside its position. Below feature.Cells the record holds all windows. At that level it names a state table:
+// A partition stores a record beside its position. Until all members support feature.Cells, the record holds all windows (version 1).
+// Afterwards it names a state table (version 2):
 //
 //	version 1: input positions | flow.Run.State
 //	version 2: input positions | tableTag | name | local at | bytes | steps | 1 if state was lost | flow.Run.Header

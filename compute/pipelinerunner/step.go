@@ -169,7 +169,7 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 }
 
 // stateView is inputView for a step. It fails if the record has changed since the last step, because the cached cells are then out of date.
-// That happens when the home of a partition leaves and returns, or when the pipeline is dropped.
+// That happens when the partition moves to another location and back, or when the pipeline is dropped.
 func (r *partitionRun) stateView() (*fabric.View, error) {
 	v, err := r.inputView()
 	if err != nil {
@@ -196,7 +196,7 @@ func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, 
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	t := fabric.Transaction{Turn: turn, Writes: out.exports, Messages: out.Messages()}
-	if len(t.Messages) > 0 { // one of the streams may have been created again
+	if len(t.Messages) > 0 { // a recreated stream has lost its read restrictions
 		if err := AddSources(ctx, r.Fabric, r.program.def.Name, r.program.plan.Program); err != nil {
 			return stream.CommitError(err)
 		}

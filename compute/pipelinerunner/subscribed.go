@@ -25,7 +25,7 @@ type subscriptionRun struct {
 
 	nextAssign time.Duration // the earliest time of the next assign
 	nextPoll   time.Duration // the earliest time of the next pollInputs
-	pollOwed   bool          // the last pollInputs came too early
+	pollOwed   bool          // the last pollInputs came before nextPoll and was skipped
 }
 
 func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, error) {
@@ -93,7 +93,8 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	return delay, nil
 }
 
-// round lists the partitions whose turn it is. Key groups read on only when all have processed what they have read, so that they share batches.
+// round lists the partitions to step next. While some key groups have pending events, it lists only those and sets partial.
+// That keeps the key groups at the same position, so they share decoded batches.
 func (s *subscriptionRun) round() (parts []partition.Partition, partial bool) {
 	all := s.subscription.Partitions()
 	for _, part := range all {

@@ -12,29 +12,30 @@ import (
 
 // Suffixes that follow the name of a pipeline in the names of its own streams.
 const (
-	FaultsSuffix = "-faults" // messages and rows that it cannot process
+	FaultsSuffix = "-faults" // messages and rows that the pipeline cannot process
 	LogSuffix    = "-log"    // rows for sinks of the type log
 	OutboxSuffix = "-http"   // requests to send, and saved queries to run
 )
 
-// Targets lists the streams and collections that have to exist for the program of a pipeline.
+// Targets lists the streams and collections that must exist before the named pipeline runs: those that its program declares,
+// and the implicit streams for faults, late events and sinks. The list can have duplicates.
 func Targets(name string, program *pipeline.Program) (targets []*pipeline.Stream) {
-	implied := func(target string) {
+	addImplicit := func(target string) {
 		targets = append(targets, &pipeline.Stream{Name: target, Target: target, Output: true, Local: program.Placement == pipeline.Everywhere})
 	}
-	implied(name + FaultsSuffix)
+	addImplicit(name + FaultsSuffix)
 	if program.Late != "" {
-		implied(program.Late)
+		addImplicit(program.Late)
 	}
 	for _, s := range program.Streams {
 		switch {
-		case !s.Input && !s.Output && !s.Table:
+		case !s.Input && !s.Output && !s.Table: // the stream exists only inside the program
 		case s.Sink.Kind == pipeline.ToLog:
-			implied(name + LogSuffix)
+			addImplicit(name + LogSuffix)
 		case s.Sink.Kind == pipeline.ToHTTP, s.Sink.Kind == pipeline.ToQuery:
-			implied(name + OutboxSuffix)
+			addImplicit(name + OutboxSuffix)
 		case s.Sink.Kind == pipeline.ToMQTT:
-			implied(stream.TopicsStream)
+			addImplicit(stream.TopicsStream)
 		default:
 			targets = append(targets, s)
 		}
@@ -42,8 +43,9 @@ func Targets(name string, program *pipeline.Program) (targets []*pipeline.Stream
 	return targets
 }
 
-// AddSources records which data a pipeline copies into its streams of faults, late events, log lines and requests. Readers
-// of those streams need the right to read that data.
+// AddSources records the lineage of a pipeline's implicit streams (faults, late events, log and outbox) for access control. The "sources" of a
+// stream are the collections and streams whose data it may contain, and a reader of the stream needs permission to read them too.
+// The source stream.WorkerSource+name stands for the pipeline's program text.
 func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pipeline.Program) error {
 	var inputs, tables []string
 	sinks := map[string]bool{}
@@ -61,35 +63,36 @@ func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pip
 	if err := addConnectorSources(ctx, f, name, program, data); err != nil {
 		return err
 	}
-	outbox := data
+	outboxSources := data
 	if sinks[string(pipeline.ToHTTP)] {
-		outbox = append(slices.Clip(data), stream.WorkerSource+name) // addresses and headers are part of the program
+		outboxSources = append(slices.Clip(data), stream.WorkerSource+name) // addresses and headers are part of the program
 	}
-	faults := outbox
+	faultsSources := outboxSources
 	if sinks[string(pipeline.ToQuery)] {
-		faults = append(slices.Clip(outbox), stream.AllData) // the error of a saved query can quote anything that it reads
+		faultsSources = append(slices.Clip(outboxSources), stream.AllData) // the error of a saved query can quote anything that it reads
 	}
-	err := errors.Join(stream.AddSources(ctx, f, name+FaultsSuffix, faults...), stream.AddSources(ctx, f, program.Late, inputs...))
+	err := errors.Join(stream.AddSources(ctx, f, name+FaultsSuffix, faultsSources...), stream.AddSources(ctx, f, program.Late, inputs...))
 	if sinks[string(pipeline.ToLog)] {
 		err = errors.Join(err, stream.AddSources(ctx, f, name+LogSuffix, data...))
 	}
 	if sinks[string(pipeline.ToHTTP)] || sinks[string(pipeline.ToQuery)] {
-		err = errors.Join(err, stream.AddSources(ctx, f, name+OutboxSuffix, outbox...))
+		err = errors.Join(err, stream.AddSources(ctx, f, name+OutboxSuffix, outboxSources...))
 	}
 	return err
 }
 
-// addConnectorSources is AddSources for the streams of replies and of Kafka. data is what the program reads.
+// addConnectorSources is AddSources for the streams that buffer Kafka records, or the replies to HTTP requests and saved queries.
+// data names the input streams and tables of the program.
 func addConnectorSources(ctx context.Context, f *fabric.Fabric, name string, program *pipeline.Program, data []string) (err error) {
 	for _, s := range program.Streams {
 		switch {
 		case s.Input && s.RepliesOf() == pipeline.ToQuery:
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.AllData))
 		case s.Input && (s.Kafka() != nil || s.RepliesOf() != ""):
-			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.WorkerSource+name)) // they are fetched with the program's credentials
+			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.WorkerSource+name)) // the messages are fetched with the program's credentials
 		}
 	}
-	for _, s := range program.Streams { // afterwards, so that these inherit the sources above
+	for _, s := range program.Streams { // a second pass, because stream.AddSources also copies the sources that the inputs got above
 		if s.Input && s.RepliesOf() != "" || s.Output && s.Kafka() != nil {
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, data...))
 		}

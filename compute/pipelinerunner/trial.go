@@ -61,14 +61,14 @@ type TrialMessage struct {
 }
 
 const (
-	trialStepMessages = 20      // after these a trial checks whether its caller has left
+	trialStepMessages = 20      // the messages between two checks for cancellation
 	trialBytes        = 1 << 20 // of the rows that a trial keeps
 )
 
 // trialHorizon is how far a trial advances the time, in milliseconds. By then all windows have closed and all patterns have timed out.
 const trialHorizon = 10 * 365 * 24 * int64(time.Hour/time.Millisecond)
 
-// Run adds what a program makes of messages to the trial. It then lets the time pass until the windows of the program close.
+// Run passes messages through a program, and adds the rows and faults to the trial. It then advances the time until the windows of the program close.
 func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 	messages, run, now := in.Messages, plan.NewTrial(), in.Now
 	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: trialTables{Tables{View: in.View}, in.Documents, in.Parent}.find}

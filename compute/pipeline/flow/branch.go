@@ -239,7 +239,7 @@ func (o *branchingPattern) finish(c *partialMatch) {
 	o.complete(c)
 }
 
-// advance drops the matches that are too old, and moves those on whose forbidden row has not come.
+// advance drops the matches that are too old, and advances those whose NOT ... FOR period has ended without a matching row.
 func (o *branchingPattern) advance() bool {
 	return o.fire(func(c *partialMatch) {
 		switch {

@@ -24,7 +24,7 @@ const (
 	closedSpace = 'c'
 )
 
-// newCalendar returns nil for a query that cannot share its state with one that follows the calendar.
+// newCalendar returns nil unless the window is at least 30 whole days long. Only such a window can be redeployed as months or years and keep its state.
 func newCalendar(o *operatorBase) *calendar {
 	const day = 24 * 60 * 60 * 1000
 	if size := o.q.Window.Size; size < 30*day || size%day != 0 || o.q.Window.Cron != nil {

@@ -182,7 +182,7 @@ func (c *clocks) slowest(of upstream) int64 {
 func (c *clocks) watermark(of upstream) int64 { return max(c.floor, plus(c.slowest(of), -c.lateness)) }
 
 // HeldBy returns the source whose clock is the slowest in a header or version 1 state of this program. Its Origin is 0 if the input waits for
-// its first event, or for the time that all origins vouch for.
+// its first event, or for Step.Upto to advance.
 func (p *Plan) HeldBy(stored []byte) (slowest Source, ok bool) {
 	c, dec, earliest := newClocks(p.Program), afterFingerprint(stored), int64(never)
 	dec.counts()

@@ -36,7 +36,7 @@ func catchUp(op operator) (done bool) {
 	return !o.pending
 }
 
-// findDeadline prepares Wait, which is called when the table cannot be read.
+// findDeadline computes r.untilDue in advance, because Wait is called between steps, when the state table cannot be read.
 func (r *Run) findDeadline() {
 	r.untilDue = never
 	if _, found := droppedRanges(r.table).Next(); found {

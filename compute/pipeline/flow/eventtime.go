@@ -71,7 +71,7 @@ func (p *Plan) connect(readers []streamReader, from upstream) {
 	}
 }
 
-// demand is what later operators do with some rows.
+// demand is what downstream operators require of the rows of a stream.
 type demand struct {
 	ordered bool // a result depends on their order
 	final   bool // they reach a window, pattern, join or output rate, whose results must not depend on arrival
@@ -97,7 +97,7 @@ func (p *Plan) planReordering() {
 	}
 }
 
-// demand returns what a query of language 2 asks of its input, given what is asked of its results. It goes through the operators backwards.
+// demand returns what a query of language 2 requires of its input, given the demand on its results. It goes through the operators backwards.
 func (q *query) demand(after demand) (d demand, reorders bool) {
 	if d = after; q.Rate != nil {
 		d, reorders = demand{ordered: true, final: true}, true

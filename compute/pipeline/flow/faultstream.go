@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// divert passes a row on which the reader has failed to the queries that read the stream's faults. It is then no fault of the pipeline, unless they fail too.
+// divert passes a row on which the reader has failed to the queries that read the stream's faults.
+// The row gets the error text as its field _error. The step reports a Fault only if one of those queries fails too.
 func (reader *streamReader) divert(r *Run, row []value.Value, m eventMeta) {
 	fault := slices.Insert(slices.Clip(row), len(row)-1, value.String(r.failed.Error()))
 	r.allocated = 0

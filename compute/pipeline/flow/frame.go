@@ -156,7 +156,7 @@ func (o *frames) unlink(x linkedRow) {
 	o.table.Delete(o.rowKey(x.id))
 }
 
-// weigh adds a row to the aggregates, or retracts it. Those that depend on the order of rows are left to emitFrame.
+// weigh adds a row to the aggregates (weight 1), or retracts it (weight -1). Aggregates that depend on the order of rows are left to emitFrame.
 func (o *frames) weigh(x linkedRow, weight int64) {
 	for len(o.depths) <= int(x.Depth) {
 		o.depths = append(o.depths, 0)

@@ -81,7 +81,7 @@ func (g *group) append(b []byte) []byte {
 	return b
 }
 
-// windowBase is what all windows have: it computes the groups of rows, and the rows of groups.
+// windowBase is what all windows have: it assigns input rows to groups, and computes the result row of each group.
 type windowBase struct {
 	operatorBase
 	functions []function

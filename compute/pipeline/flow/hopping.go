@@ -52,8 +52,8 @@ func (o *hoppingWindow) take(_ int, row []value.Value, m eventMeta) {
 		return
 	}
 	pane, open := o.q.periodNumber(m.Time), o.firstOpen(o.mark)
-	if absurd := m.Time > maxPaneTime || m.Time < -maxPaneTime; absurd || pane < open {
-		if o.r.countLate(); absurd || pane+o.span <= open {
+	if outOfRange := m.Time > maxPaneTime || m.Time < -maxPaneTime; outOfRange || pane < open {
+		if o.r.countLate(); outOfRange || pane+o.span <= open {
 			return
 		}
 	}

@@ -13,7 +13,7 @@ import (
 //	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window
 //	a list: itemSpace | id | position -> JSON
 //
-// A set is no aggregate.Multiset, because language 1 tells values apart by their text, as it does the keys of groups.
+// A set does not use aggregate.Multiset, because language 1 tells values apart by their text, as it does the keys of groups.
 type items struct {
 	id    uint64 // a sequence number; 0 before the first value
 	first int64  // the position at which a list begins
@@ -60,7 +60,7 @@ func (s *items) insert(o *operatorBase, v value.Value) {
 	}
 }
 
-// weigh adds a value to a set, or retracts it.
+// weigh adds a value to a set (weight 1), or retracts it (weight -1).
 func (s *items) weigh(o *operatorBase, v value.Value, weight int64) {
 	key := o.q.appendKey(s.prefix(o), v)
 	cell, found := o.table.Get(key)

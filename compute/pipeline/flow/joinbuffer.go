@@ -15,7 +15,7 @@ import (
 //	lengthSpace | side | part               -> how many rows a side with a length has had
 //	lengthSpace | side | part | link.number -> a row of such a side
 //
-// A scope is part | the join key as JSON.
+// A scope is part | the join key as JSON. A side "with a length" has a window of its last N rows (SLIDING_LENGTH).
 type joinBuffer struct {
 	operatorBase
 	rows      state.Timers
@@ -178,7 +178,7 @@ func (o *joinBuffer) advance() bool {
 	if o.shortcuts.expiry <= o.mark {
 		o.shortcuts = shortcuts{}
 	}
-	upto := min(o.mark, floor(o.mark, max(1, o.q.evictInterval()))) // the mark of an outer join rises more often than a scan pays
+	upto := min(o.mark, floor(o.mark, max(1, o.q.evictInterval()))) // an outer join's watermark rises too often to scan each time
 	return o.rows.Fire(upto, func(expiry int64, number, cell []byte) bool {
 		if o.r.full() {
 			return false

@@ -2,7 +2,7 @@ package flow
 
 import "sort"
 
-// shortcuts lead into the lists of a joinBuffer. Without them, each row of a backlog would pass all newer rows of its key, which pile up while
+// shortcuts are skip pointers into the lists of a joinBuffer. Without them, each row of a backlog would scan all newer rows of its key, which pile up while
 // its origin is cut off. They are not stored, and losing them only costs time.
 type shortcuts struct {
 	byScope [2]map[string][]shortcut // for each side, in the order of the list
@@ -40,7 +40,7 @@ func (s *shortcuts) noteRow(x *bufferedRow) {
 	}
 }
 
-// seek passes the rows after a time at the beginning of a list of the current scope. It returns the last of them, or else the head.
+// seek skips the leading rows of the current scope's list whose times are later than after. It returns the last of them, or else the head.
 // The time is not behind the watermark, so those rows have not expired.
 func (o *joinBuffer) seek(side int, head link, after int64) link {
 	if o.hasLength(side) || head.number == 0 || head.expiry <= o.expiryOf(side, after) {

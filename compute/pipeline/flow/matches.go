@@ -14,7 +14,7 @@ import (
 // matches holds the partial matches of a pattern, in lists by what the next row must have. A list is named part | join key as JSON | 0 | stage.
 //
 //	matchSpace | list | number -> a match
-//	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and keeps them from old tombstones.
+//	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and lets scans skip old tombstones.
 //	expirySpace | queue: a timer (when it times out or passes a NOT ... FOR, list | number) for each match that does
 //	begunSpace | part          -> without EVERY: present once a match has begun, with the list that it waits in
 type matches struct {
@@ -122,8 +122,8 @@ func (o *matches) read(list []byte, number uint64, cell []byte) partialMatch {
 	return p
 }
 
-// named reads the match with a name, and enters its part.
-func (o *matches) named(name []byte) partialMatch {
+// readByName reads the match with a name, and enters its part.
+func (o *matches) readByName(name []byte) partialMatch {
 	_, rest := cutJSON(o.enterPart(name))
 	dec := o.decode(rest)
 	dec.ordered() // the stage
@@ -253,7 +253,7 @@ func (o *matches) timeout(p *partialMatch) int64 {
 func (o *matches) fire(expire func(p *partialMatch)) (done bool) {
 	for i := range o.queues { // timeouts come last, because a match can get one when it moves on
 		done = o.queues[(i+1)%len(o.queues)].Fire(o.mark, func(_ int64, name, _ []byte) bool {
-			p := o.named(name)
+			p := o.readByName(name)
 			if o.r.full() {
 				return false
 			}

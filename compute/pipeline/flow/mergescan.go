@@ -11,7 +11,7 @@ import (
 const mergeScanBytes = 64 << 10
 
 // mergeScan reads several ranges of cells side by side. For each key from a start on, without the prefix of its range, visit gets the
-// ranges that have it, in their order. It returns false if visit has.
+// ranges that have it, in their order. It stops and returns false when visit returns false.
 func (o *operatorBase) mergeScan(prefixes [][]byte, start []byte, visit func(key []byte, found []*rangeCursor) bool) bool {
 	var waiting cursorHeap
 	found := make([]*rangeCursor, len(prefixes))

@@ -133,11 +133,11 @@ func (o *pattern) drop(p *partialMatch) {
 	o.allowRestart()
 }
 
-// passAbsences moves the matches of the current part on whose NOT ... FOR has ended by a time.
+// passAbsences advances the current part's matches whose NOT ... FOR period has ended by the time at.
 func (o *pattern) passAbsences(stage int, at int64) {
 	part := o.r.part
 	o.absences(stage).Fire(at, func(end int64, name, _ []byte) bool {
-		p := o.named(name)
+		p := o.readByName(name)
 		if !o.r.canWrite() {
 			return false
 		}
@@ -149,7 +149,7 @@ func (o *pattern) passAbsences(stage int, at int64) {
 	o.r.part = part
 }
 
-// advance drops the matches that are too old, and moves those on whose forbidden row has not come.
+// advance drops the matches that are too old, and advances those whose NOT ... FOR period has ended without a matching row.
 func (o *pattern) advance() bool {
 	return o.fire(func(p *partialMatch) {
 		if p.queue == 0 {

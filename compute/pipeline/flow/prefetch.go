@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// eventsPerMiss is how rare cache misses may be for a prefetch to pay, since it decodes events a second time.
+	// A prefetch decodes events a second time, so it runs only if there was more than one cache miss in this many events.
 	eventsPerMiss = 8
 	// A step prefetches for twice the events of the last one, which bounds the work that is lost when it ends early, but at least for this many.
 	minPrefetchEvents = 4096

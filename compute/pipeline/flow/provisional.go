@@ -32,14 +32,14 @@ type previewer interface {
 	preview(mark int64) (done bool)
 }
 
-// canPreview reports whether a query can emit provisional rows. Only a stream can carry their marks.
+// canPreview reports whether a query can emit provisional rows. Only the messages of a stream can carry a Revision.
 func (q *query) canPreview() bool {
 	periodic := q.Window != nil && (q.Window.Kind == pipeline.Tumbling || q.Window.Kind == pipeline.Hopping)
 	return periodic && q.Rate == nil && q.Into.Output && !q.Into.Table && q.Into.Sink.Kind == "" && q.Into.Connector == nil
 }
 
-// preview emits provisional rows if an origin has not vouched for its time for Program.Provisional. It finds their windows by assuming
-// that all origins had done so up to that long ago.
+// preview emits provisional rows if Step.Upto lags by more than Program.Provisional, as it does while a location is unreachable.
+// It emits them for the windows that would close if the input were complete up to that long ago.
 func (s *Step) preview(r *Run) (done bool) {
 	assumed := s.UptoAt - r.plan.Program.Provisional
 	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.vouched >= assumed {
@@ -139,7 +139,7 @@ func (p previews) emit(at groupPosition, emitGroup func()) {
 	}
 }
 
-// finalize replaces or retracts the provisional row of a group that has just closed. If it has a final row, that has the index first.
+// finalize replaces or retracts the provisional row of a group that has just closed. first is the index of its final row, if any, in Result.Rows.
 func (p previews) finalize(at groupPosition, first int) {
 	out, key := p.r.out, at.append(p.key(previewSpace))
 	cell, found := p.table.Get(key)

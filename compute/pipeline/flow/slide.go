@@ -5,7 +5,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// slidingWindow emits for each row the aggregates of the window that ends with it. If that is a time, the list of a group is sorted by time and keeps
+// slidingWindow emits for each row the aggregates of the window that ends with it. In a time window, the list of a group is sorted by time and keeps
 // rows until the watermark has passed their windows, because a row out of order moves the frame back.
 //
 //	expirySpace: a timer (when the oldest row leaves, scope) for each group

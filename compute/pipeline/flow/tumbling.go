@@ -29,13 +29,13 @@ func (o *tumblingWindow) take(_ int, row []value.Value, m eventMeta) {
 		return
 	}
 	start, end := o.cron.period(o.q, m.Time)
-	absurd := start > m.Time || end <= m.Time // its bounds overflow
-	if o.calendar != nil && !absurd {
+	outOfRange := start > m.Time || end <= m.Time // its bounds overflow
+	if o.calendar != nil && !outOfRange {
 		if end = o.calendar.open(m.Time, start, end); o.r.failed != nil {
 			return
 		}
 	}
-	if absurd || end <= o.mark {
+	if outOfRange || end <= o.mark {
 		o.r.countLate()
 		return
 	}

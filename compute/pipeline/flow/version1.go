@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// A version 1 state holds a whole partition in one record. Fabrics use it as long as one of their members has no state tables.
+// A version 1 state holds a whole partition in one record. Fabrics use it as long as one of their locations runs a release without state tables.
 //
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks
 //	| all windows | all patterns | all branching patterns | all joins of streams | all output rates | for each trigger: its next time
