@@ -1,9 +1,12 @@
 // Package cluster holds the protocols by which locations join a fabric, leave it and are evicted from it, and by which the role of
 // its anchor moves. The anchor is the member that decides on membership.
 //
+// Each join starts a new incarnation of the location, with a new number: its origin, or identity. A fabric's list names the locations
+// that should hold it, and is stored in the directory (package listing). The member table has those that have joined.
+//
 // # Shape
 //
-// A run of a protocol is a step machine at one location. Next takes the Outcome of the
+// A run of a protocol is a state machine at one location. Next takes the Outcome of the
 // previous Effect, zero at first, and returns the next Effect. Done is the last. The caller
 // performs the effects: package node over the network and on disk, and package sim in
 // virtual time.

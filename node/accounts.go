@@ -16,7 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// The accounts of a location are its tenants' usage, its audit log and its metrics. The owner keeps them, and followers report to it.
+// The accounts of a location are its tenants' usage, its audit log and its metrics. The location's leading machine (the owner)
+// keeps them, and the other machines (followers) report to it.
 const (
 	callUsage         = "accounts.usage"  // to the owner
 	callAudit         = "accounts.audit"  // to the owner

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// callScrape asks a delegate for the metrics of pipelines, functions and subscriptions, since some exist only in its memory.
+// callScrape asks a delegate, a machine that runs fabrics for the location's leader, for the metrics of their pipelines, functions and
+// subscriptions. Some of those exist only in the delegate's memory.
 const callScrape = "accounts.scrape"
 
 type scrapeRequest struct {
@@ -48,7 +49,7 @@ func (c fabricCollector) collectDelegated(to chan<- prometheus.Metric, delegate 
 	}
 }
 
-// answer leaves out the fabrics that have moved away since the request was made.
+// answer collects the metrics on the delegate. It leaves out the fabrics that have moved away since the request was made.
 func (r scrapeRequest) answer(ctx context.Context, delegate *Node) (all []scrapedSeries, err error) {
 	if err := delegate.routes.Sync(ctx); err != nil { // the caller's rights may just have changed
 		return nil, err

@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// A backup continues across a stop only with proof that the store was not written in between. The proof must not need the help of
-// the writer, which may be an older version. A single machine takes it from the store's files, and several from their shared log.
+// A backup continues across a stop only with proof that the store was not written in between. A handoff records where its log ended.
+// The proof cannot rely on a writer to invalidate the handoff, because that may be an older version. A location of one machine
+// compares the store's files; one of several machines watches their Raft log.
 
 const (
 	handoffFile     = "SELVEDGE-BACKUP"
@@ -50,7 +51,7 @@ func (f handoffFolder) fingerprint() storeFingerprint {
 	return storeFingerprint{newest, string(clean)}
 }
 
-// save follows the closing of the store. lastLog is from before that, because another process may have had the store since.
+// save writes the handoff after the store is closed. lastLog, the newest write-ahead log before the close, reveals a process that opened it since.
 func (f handoffFolder) save(h backup.Handoff, lastLog string) error {
 	closed := f.fingerprint()
 	if closed.Clean == "" || lastLog == "" || closed.NewestLog != lastLog {
@@ -91,7 +92,7 @@ type handoffWatch struct {
 	current atomic.Pointer[backup.Handoff]
 }
 
-// observe must see every batch. It ignores a write of the feature level, which a new owner stores before it has a shipper.
+// observe must see every batch. It ignores a write of the feature level, which a new leader stores before it has a shipper.
 func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
 	for op := range batch {
 		switch {
@@ -109,7 +110,7 @@ func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
 	}
 }
 
-// resume continues the history of the previous shipper, if the store is as that left it.
+// resume continues the history of the previous shipper, if the store has not changed since that shipper stopped.
 func (b *backups) resume(db *store) error {
 	if db.handoff == nil || !b.shipper.Resume(*db.handoff) {
 		return nil

@@ -97,7 +97,7 @@ func (b *balancer) weigh(before, now loadSample) (fabrics []balance.Fabric) {
 	for id, used := range now.Fabrics {
 		if h := b.delegator.node.fabricByID(id); h != nil && used > before.Fabrics[id] {
 			_, postponed := b.notBefore.Load(id)
-			// After a move, strong documents wait until another location has confirmed this one's membership.
+			// After a move, linearizable documents are unavailable until another location has confirmed this one's membership.
 			unreachable := len(h.runner().Status().Outage.Silent)
 			cutOff := unreachable > 0 && unreachable >= len(h.fabric.Status().Members.Counted())-1
 			fabrics = append(fabrics, balance.Fabric{ID: id, Weight: float64(used - before.Fabrics[id]), Movable: !postponed && !cutOff && h.reg.Name != systemID})

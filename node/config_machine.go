@@ -16,10 +16,10 @@ type MachineConfig struct {
 	Timeout   time.Duration
 	Balance   bool
 
-	// Tests set these to play an earlier version or a busy machine.
+	// Tests set these to simulate an earlier version or a busy machine.
 	level           uint32
 	balanceInterval time.Duration
-	queryBudget     time.Duration // replaces that of short queries
+	queryBudget     time.Duration // overrides the time budget of short queries
 	processorTime   func() time.Duration
 }
 

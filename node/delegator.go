@@ -159,7 +159,7 @@ func (d *delegator) exclusive(f routing.Fabric, move func(h *hosted, pinned bool
 	return move(h, pinned)
 }
 
-// addPin needs d.mu. The function that it returns takes that itself.
+// addPin must be called with d.mu held, and unpin without it.
 func (d *delegator) addPin(f routing.Fabric) (unpin func()) {
 	d.pins[f]++
 	return func() {

@@ -15,8 +15,8 @@ const (
 	contactPollInterval = 10 * time.Millisecond
 )
 
-// awaitContact waits until each location lists all others as up. Locations join through the anchor and dial each other
-// afterwards, so a client that started at once would miss some of them. A planet without a full mesh does not wait,
+// awaitContact waits until each location lists all others as up. Locations join through one member and dial each other
+// afterwards, so a client that started at once would miss some of them. An installation without a full mesh does not wait,
 // because its locations learn of each other through relays, which takes seconds.
 func (d *Dev) awaitContact(ctx context.Context) error {
 	nodes, clock := d.Nodes(), d.shared.env.Clock

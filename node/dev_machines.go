@@ -234,7 +234,7 @@ func (g *devGroup) start(ctx context.Context, k int, cfg Config, s shared) error
 // Failed gives the first failure of any machine.
 func (g *devGroup) Failed() <-chan error { return g.failed }
 
-// Close stops the owner first, because its last writes need a majority.
+// Close stops the leading machine (the owner) first, because its last writes need a majority.
 func (g *devGroup) Close(ctx context.Context) error {
 	g.stop()
 	failed := make([]error, len(g.machines))
@@ -269,7 +269,7 @@ func (g *devGroup) drainFollowers(ctx context.Context) int {
 	return -1
 }
 
-// running lists what Close must stop. A Node on several machines belongs to its owner.
+// running lists what Close must stop. In a location of several machines, the leading machine closes the Node.
 func (d *Dev) running() (list []stoppable) {
 	if d.cfg.Machines > 1 {
 		d.mu.Lock()

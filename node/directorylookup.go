@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// listingReader decodes listings, and completes them from the planet's members and from their parents.
+// listingReader decodes listings, the entries for fabrics in the system fabric's directory. It derives what they do not store:
+// the locations of a fabric that lives everywhere, and whether a region was dropped with its parent.
 type listingReader struct {
 	system   *fabric.Fabric // nil until it is open
 	parentIn func(map[fabricName]listing.Listing, regional.Ref) listing.Listing
@@ -35,7 +36,7 @@ func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing 
 	})
 }
 
-// eachGeneration visits the listings of one name. Like Node.everyOf, it visits nothing while the directory is not here.
+// eachGeneration visits the listings of one name. Like Node.everyOf, it visits nothing until the directory is copied here.
 func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) {
 	decode := func(d fabric.Document) {
 		if doc, err := d.Value(); err == nil {

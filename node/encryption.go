@@ -94,10 +94,12 @@ func fabricOf(key []byte) (group string, end []byte) {
 
 // forget deletes the tables of a dropped fabric and then destroys its data key, in the background.
 func (n *Node) forget(id string, number uint32) {
-	n.go_(func(context.Context) { n.backups.betweenSnapshots(func() { forgetNow(n.db.DB, n.log, id, number) }) })
+	n.go_(func(context.Context) {
+		n.backups.betweenSnapshots(func() { destroyDataKey(n.db.DB, n.log, id, number) })
+	})
 }
 
-func forgetNow(db *pebble.DB, log *slog.Logger, id string, number uint32) {
+func destroyDataKey(db *pebble.DB, log *slog.Logger, id string, number uint32) {
 	prefix := layout.Prefix(number)
 	if err := db.Forget(prefix, layout.End(prefix)); err != nil {
 		log.Warn("the data key of a dropped fabric is still there", "fabric", id, "error", err)
@@ -130,7 +132,7 @@ func forgetDropped(db *pebble.DB, log *slog.Logger) {
 	for _, group := range groups {
 		var number uint32
 		if _, err := fmt.Sscanf(group, fabricGroup, &number); err == nil && !registered[group] {
-			forgetNow(db, log, group, number)
+			destroyDataKey(db, log, group, number)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func everJoined(members member.Table, location string) bool {
 	return slices.ContainsFunc(members.Members(), func(m member.Member) bool { return m.Name == location })
 }
 
-// evictor removes locations from one fabric or from the planet.
+// evictor removes locations from one fabric or from the whole installation (the planet).
 type evictor struct {
 	node    *Node
 	request api.Eviction
@@ -120,7 +120,7 @@ func (e *evictor) plan(ctx context.Context) error {
 		}
 		e.steps = append(e.steps, evictionStep{step, l})
 		outcomes[step.Outcome]++
-		// An eviction from the planet has never depended on fabrics that live elsewhere. A replacement could not join them.
+		// A blocked fabric that is not held here does not stop an eviction, unless it is a region or a replacement would have to join it.
 		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || l.IsRegion() || e.node.fabricByID(l.ID) != nil)
 	}
 	idle := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
@@ -225,7 +225,7 @@ func (e *evictor) delist(ctx context.Context) error {
 	return nil
 }
 
-// inDoubt reports a failure after which the eviction can still take effect: a list has changed, or the anchor's reply was lost.
+// inDoubt reports a failure after which the eviction can still take effect: a list has changed, or the reply to an order was lost.
 func (e *evictor) inDoubt(l listing.Listing, cause error) error {
 	err := api.Fail(api.DeadlineExceeded, "the eviction of %s has begun and may take effect, but is not confirmed for %s: %v",
 		strings.Join(e.request.Locations, " and "), e.title(l), cause)

@@ -130,7 +130,7 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 }
 
 func (r *surveyRequest) answer(n *Node) eviction.Report {
-	report := eviction.Report{Up: onlyHeard(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}}
+	report := eviction.Report{Up: filterUp(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}}
 	for _, h := range n.all() {
 		if r.Fabric != "" && r.Fabric != h.reg.ID || !h.holdsAll() || h.evicted() {
 			continue
@@ -147,7 +147,7 @@ func (r *surveyRequest) answer(n *Node) eviction.Report {
 	return report
 }
 
-func onlyHeard(locations []string, heard map[string]bool) []string {
+func filterUp(locations []string, heard map[string]bool) []string {
 	return slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return !heard[name] })
 }
 
@@ -155,7 +155,7 @@ func onlyHeard(locations []string, heard map[string]bool) []string {
 type evictionOrder struct {
 	Targets []string        `json:"targets"`
 	Replace bool            `json:"replace,omitempty"`
-	Fabrics map[string]bool `json:"fabrics"` // by id: whether the receiver takes over as the anchor
+	Fabrics map[string]bool `json:"fabrics"` // by id: whether the receiver first becomes the anchor, which decides on membership
 }
 
 // serve executes the order of another location.
@@ -172,7 +172,7 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		return err
 	}
 	// A target may have returned since the survey, and a delayed order must not evict the replacement.
-	if up := onlyHeard(o.Targets, system.heard()); o.Replace && len(up) > 0 {
+	if up := filterUp(o.Targets, system.heard()); o.Replace && len(up) > 0 {
 		return fmt.Errorf("location %q is running", up[0])
 	}
 	for id := range o.Fabrics {

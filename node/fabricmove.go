@@ -17,7 +17,8 @@ import (
 )
 
 // A move closes a fabric on one machine and opens it on another, which has its data already. Requests wait in between.
-// On the owner the closed fabric stays registered until its successor replaces it, so that it is never taken for missing.
+// The location's leading machine (the owner) directs the move; another machine that runs a fabric is its delegate.
+// On the owner the closed fabric stays registered until the reopened one replaces it, so that it is never taken for missing.
 
 // drainTimeout is how long a move waits for running requests.
 const drainTimeout = 2 * time.Second
@@ -84,7 +85,7 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		return d.revoke(h)
 	}
 	reason := "another fabric is being created or dropped"
-	if n.making.TryLock() { // keeps a replacement of the incarnation from beginning
+	if n.making.TryLock() { // keeps this location from starting to rejoin the fabric
 		if reason = d.needsOwner(h); reason == "" {
 			h.end()
 		}
@@ -113,7 +114,7 @@ func (r *remoteRunner) release(force bool) (carried *api.Carryover, released boo
 	return carried, carried != nil || err != nil
 }
 
-// revoke returns when no more batches of the delegate can count.
+// revoke returns when the delegate is fenced: no further batch from it can commit.
 func (d *delegator) revoke(h *hosted) error {
 	h.remote.to.grants.Delete(h.reg.Number)
 	h.end()
@@ -143,7 +144,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	}
 	h.introduce()
 	h.mu.Lock()
-	for peer := range h.told { // the delegate has missed those that came before it had opened the fabric
+	for peer := range h.told { // the delegate has missed the peers that connected before it had opened the fabric
 		remote.PeerUp(peer)
 	}
 	h.mu.Unlock()
@@ -217,7 +218,7 @@ func (d *delegator) needsOwner(h *hosted) string {
 	return ""
 }
 
-// listingCache keeps the directory until the system fabric changes, because each fabric that is reported on is checked against it.
+// listingCache keeps the directory until the system fabric changes, because needsOwner reads it for each fabric in each follower's report.
 type listingCache struct {
 	mu       sync.Mutex
 	seen     clock.Vector

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Fixture is for tests that start many planets in one process. Locations with the same Fixture stretch each mesh key once, load the
+// Fixture is for tests that start many installations in one process. Locations with the same Fixture stretch each mesh key once, load the
 // console once and compile the JavaScript engine once. They also hash passwords at the lowest cost, so it is unfit for production.
 //
 // A Fixture lives as long as the process. A nil Fixture shares nothing.

@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// follower is the services of a machine that does not own its location. They last as long as its connection to the owner.
+// follower is the services of a machine that does not lead its location. They last as long as its connection to the leader, called the owner.
 // Its Node has gateways and fabrics, but no transport, and takes no part in membership or backups.
 type follower struct {
 	machine.FollowerConfig
@@ -27,7 +27,7 @@ type follower struct {
 	dismissed context.Context
 	dismiss   context.CancelFunc
 	delivery  sync.WaitGroup
-	lastEvent uint64 // of the notable events that the owner has; only one report runs at a time
+	lastEvent uint64 // the number of the last event reported to the owner; only one report runs at a time
 	flush     func(context.Context)
 }
 
@@ -106,7 +106,8 @@ func (f *follower) handleOwner() {
 	})
 }
 
-// catchUp returns when this machine has all that the location had acknowledged at the call, and still runs the fabrics that it believes to.
+// catchUp is a read-index barrier: it waits until this machine has applied every write acknowledged before the call. It fails if the
+// owner has dropped the connection, and so may have taken this machine's fabrics back.
 func (f *follower) catchUp(ctx context.Context) error {
 	reply, err := f.Owner.Call(ctx, callReadIndex, nil)
 	if err != nil {

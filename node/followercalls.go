@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// This file is the protocol between a follower (follower.go) and the owner (followerlink.go). Its version is in the name of the stream.
+// This file is the protocol between a follower (follower.go) and the owner, the leading machine of their location (followerlink.go).
+// Its version is part of followStream in package machine. The comment on a call gives "request; reply".
 
 // The calls of a follower.
 const (
@@ -45,8 +46,8 @@ type attachRequest struct {
 
 type attachReply struct {
 	System registration
-	Tenant string // of the planet's root
-	Start  uint64 // of the transport
+	Tenant string // of the installation's root user
+	Start  uint64 // identifies this run of the owner's mesh transport
 	Level  uint32
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // followerFabrics opens and closes the fabrics of a follower: followed (read-only) ones at their first read, and delegated
-// ones, which this machine runs, when the owner says so.
+// ones, which this machine runs, when the location's leading machine (the owner) says so.
 type followerFabrics struct {
 	node           *Node
 	owner          *rpc.Conn
@@ -47,7 +47,7 @@ func (f *followerFabrics) change(do func() error) error {
 	return do()
 }
 
-// close leaves the open fabrics to the Node.
+// close refuses further changes. Node.Close closes the fabrics that are open.
 func (f *followerFabrics) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -20,7 +20,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// followerLink is the owner's end of the connection to one follower.
+// followerLink is the connection to one follower, as seen by the location's leading machine (the owner). A fabric that the follower
+// runs is "delegated" to it.
 type followerLink struct {
 	node     *Node
 	conn     *rpc.Conn
@@ -69,7 +70,7 @@ func (l *followerLink) attach(_ context.Context, r attachRequest) (attachReply, 
 
 func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 	commit, err := l.node.shared.owned.Store.ReadIndex()
-	// The fabrics of a closed connection may run here again.
+	// Fail once the connection is closed, because the owner may have taken the follower's fabrics back.
 	return append(binary.BigEndian.AppendUint64(nil, l.node.catalog.Load()), commit.Encode()...), cmp.Or(err, l.conn.Context().Err())
 }
 
@@ -113,8 +114,8 @@ func (l *followerLink) announce(change routeChange) {
 	_ = l.conn.Notify(topicRoute, body) // the next connection gets all routes
 }
 
-// reportInterval is how old the owner's view of a delegated fabric's replication may be. It counts once more for each
-// fabricsPerInterval, so that the reports of many fabrics cost no more than those of a few.
+// reportInterval is how old the owner's view of a delegated fabric's replication may be. The pause grows by that much for every
+// fabricsPerInterval fabrics, so that the reports of many fabrics cost no more than those of a few.
 const (
 	reportInterval     = 250 * time.Millisecond
 	fabricsPerInterval = 25
@@ -151,7 +152,7 @@ func (l *followerLink) poll() {
 	}
 }
 
-// mirrorInto lets the owner's followed fabric show the state of the delegated one.
+// mirrorInto copies the reported state into h, the owner's read-only instance of the fabric.
 func (r *fabricReport) mirrorInto(h *hosted) {
 	fabric.Mirror(h.fabric, r.Fabric)
 	h.remote.status.Store(&r.Replication)

@@ -28,7 +28,7 @@ const (
 	probeAfterEviction = 24 * time.Hour
 )
 
-// founderCheck keeps the founder, the location with mesh.create, from running a second planet after it has lost its disk.
+// founderCheck keeps the founder, the location with mesh.create, from running a second installation (planet) after it has lost its disk.
 // An empty folder looks like a first start, so the evidence comes from the configuration, or from the other members, which probe a founder that is down.
 // A founder that is contacted before it has admitted anyone belongs to an existing planet.
 type founderCheck struct {
@@ -96,7 +96,7 @@ func isLocalAddress(address string) bool {
 	return host == "" || host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
-// contact notes that a peer treats this location as a member of its planet, and reports whether that can be the planet here.
+// contact notes that a peer treats this location as a member of its planet, and reports whether both can be in the same planet.
 func (c *founderCheck) contact(peer string) (expected bool) {
 	if c.expectsPeers() {
 		return true

@@ -20,7 +20,7 @@ import (
 )
 
 // IsolatedCopy is a location that serves one fabric of a backup to its own process. It opens no socket and runs no functions or
-// pipelines, so the planet and the receivers of webhooks never hear of it.
+// pipelines, so other locations and the receivers of webhooks never hear of it.
 type IsolatedCopy struct {
 	*Node
 	// HTTP reaches the location. Its requests need no credentials, and have the rights of the tenant's root.
@@ -62,7 +62,7 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	return &IsolatedCopy{n, &http.Client{Transport: &http.Transport{DialContext: listener.dial, DisableKeepAlives: true, DisableCompression: true}}}, nil
 }
 
-// neededBy reports whether the requests to a fabric need this one: it is that fabric or its parent, or has the users of the planet or the tenant.
+// neededBy reports whether requests to the named fabric need g: g is that fabric, its parent, or a system fabric with its users.
 func (g registration) neededBy(name fabricName) bool {
 	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == refOf(name.tenant, name.name).Fabric || g.Name == systemID)
 }
@@ -73,7 +73,7 @@ func fabricFilter(ctx context.Context, p *backup.Plan, name fabricName) (backup.
 	return unwanted.filter, err
 }
 
-// prefixesOf selects among the fabrics of a snapshot.
+// prefixesOf returns the key prefixes of the selected fabrics of a snapshot.
 func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registration) bool) (fabricPrefixes, error) {
 	db := memory.New(memory.Options{})
 	defer func() { _ = db.Close() }()
@@ -91,7 +91,7 @@ func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registration) 
 	return selected, err
 }
 
-// keepOnly unregisters the fabrics that one does not need, and returns the name of the location.
+// keepOnly unregisters the fabrics that the named one does not need, and returns the name of the location.
 func (r registry) keepOnly(name fabricName) (location string, err error) {
 	regs, err := r.fabrics()
 	if err != nil {

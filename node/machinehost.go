@@ -28,13 +28,13 @@ type machineHost struct {
 	shared shared
 	log    *slog.Logger
 	url    string
-	// forgetting is held while a location runs here. That destroys data keys itself, at moments when it takes no backup.
+	// forgetting is held while a location runs here. The location then destroys the keys of dropped fabrics itself, between backups.
 	forgetting sync.Mutex
 	handoff    handoffWatch
 	cleaning   sync.Mutex // held while salvage files are rewritten
 }
 
-// ownership is what a Node runs on in a location of several machines.
+// ownership holds the resources of a Node on the leading machine (the owner) of a location that has several.
 type ownership struct {
 	machine.Ownership
 	url     string

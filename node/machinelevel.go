@@ -12,15 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Any machine may become the owner, so a location reports the lowest feature level of its machines. The level is stored and
-// never falls, because other locations may have begun to use its features.
+// A feature level numbers what a version understands. Any machine may become the leader, so a location reports the lowest level of
+// its machines. The level is stored and never falls, because other locations may have begun to use its features.
 
 // firstMachineLevel is the level of the first version that had machines, which did not store one.
 const firstMachineLevel = feature.Cells
 
 func (m MachineConfig) featureLevel() uint32 { return cmp.Or(m.level, feature.Current) }
 
-// lowestLevel takes the present level of the location for a machine that has not answered.
+// lowestLevel returns the minimum over all machines. One that has not answered counts with the location's current level.
 func (o *ownership) lowestLevel() uint32 {
 	lowest := uint32(feature.Current)
 	for _, s := range o.Machine.Members().List() {
@@ -39,7 +39,7 @@ func (o *ownership) chooseLevel(own uint32) error {
 	return newRegistry(o.Store).put(levelKey, o.level)
 }
 
-// storedLevel fails if the level of the location is above that of this machine.
+// storedLevel reads the level of the location, and fails if it is above this machine's own.
 func storedLevel(db kv.Reader, own uint32) (level uint32, err error) {
 	data, found, err := db.Get(levelKey)
 	if found {

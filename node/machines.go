@@ -21,7 +21,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// Machine is one running machine of a location that has several. It runs a Node while it is the owner.
+// Machine is one running machine of a location that has several. It runs a Node while it is their leader (the owner).
 type Machine struct {
 	*machine.Machine
 	url     string
@@ -88,7 +88,7 @@ func (m *Machine) Close(ctx context.Context) error {
 	return m.Machine.Close(ctx)
 }
 
-// machineConfig also takes the ports.
+// machineConfig builds the configuration for machine.Start, and opens its listeners.
 func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
 	cfg, own := &h.cfg, h.cfg.Machine
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
@@ -130,7 +130,7 @@ func (h *machineHost) listen(ctx context.Context) (machine.Listeners, error) {
 }
 
 // meshAddresses lists where other locations may reach this machine. All machines may share one mesh.advertise, which
-// then leads to the first of them or to a load balancer, so the machine's own host follows it.
+// then leads to the first of them or to a load balancer, so the machine's own address is listed second.
 func meshAddresses(cfg *Config, listening string) []string {
 	if !dialable(listening) {
 		host, _, _ := net.SplitHostPort(cfg.Machine.address())

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// figureKeys is the store's key prefix for the location's figures.
+// figureKeys is the store's key prefix for the history of the location's metrics ("figures").
 var figureKeys = []byte("nh")
 
 // counterSample is a snapshot of a location's counters.

@@ -13,7 +13,7 @@ import (
 )
 
 // fallbackNet dials the other machines of a location when the address in its directory entry does not answer. That address is
-// the last known owner's, so two locations that both lose their owners would otherwise never meet again.
+// that of the last known leader, so two locations that both lose their leaders would otherwise never meet again.
 type fallbackNet struct {
 	env.Net
 	clock  env.Clock
@@ -72,7 +72,7 @@ func (f *fallbackNet) dialFirst(ctx context.Context, network, address string, re
 }
 
 // meshAddresses lists the addresses of all machines for the directory, with spaces between. The earlier list stays
-// while a member has not answered this owner.
+// while a machine has not reported its addresses to this leader.
 func (o *ownership) meshAddresses(earlier string) string {
 	if o == nil {
 		return ""
@@ -87,7 +87,7 @@ func (o *ownership) meshAddresses(earlier string) string {
 	return strings.Join(slices.Compact(all), " ")
 }
 
-// announceMachines has the directory compared with the machines' addresses whenever those change.
+// announceMachines calls changed whenever the machines' addresses change, so that the directory entry is updated.
 func (o *ownership) announceMachines(ctx context.Context, clock env.Clock, changed func()) {
 	for announced := ""; env.Sleep(ctx, clock, 250*time.Millisecond) == nil; {
 		if now := o.meshAddresses(""); now != announced {

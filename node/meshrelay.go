@@ -16,7 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// Each other location has one mesh connection (a "stream") to this one, and the owner holds it. It relays the frames of delegated fabrics.
+// Each other location has one mesh connection (a "stream") to this one, and the leading machine (the owner) holds it.
+// The owner relays the frames of delegated fabrics: those that run on another machine, their delegate.
 
 // meshStreams is what a fabric needs of the transport.
 type meshStreams interface {
@@ -75,7 +76,7 @@ func (e meshEvent) frame() mesh.Frame {
 	return f
 }
 
-// Beyond these backlogs, frames of replication are dropped, which it repairs.
+// Beyond these backlogs, replication frames are dropped. The protocol recovers from the loss.
 const (
 	maxRelayedBytes  = 64 << 20
 	maxRelayedFrames = 4096
@@ -105,7 +106,7 @@ func (s relayedStreams) Send(peer string, f mesh.Frame) error {
 	return meshEvent{replicationFrame, f.Class, peer, f.Fabric, f.Payload}.sendOn(s.owner)
 }
 
-// SendBehind implements meshStreams for the frames of rooms, whose limit the owner knows.
+// SendBehind implements meshStreams for the frames of presence rooms. The owner applies the backlog limit.
 func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 	_, err := s.owner.Call(s.owner.Context(), callSendRooms, meshEvent{roomFrame, f.Class, peer, strings.TrimPrefix(f.Fabric, roomsPrefix), f.Payload}.encode())
 	return err

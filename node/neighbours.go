@@ -31,8 +31,8 @@ func (h *hosted) dial(locations []string) {
 	}
 }
 
-// neighbours returns the locations that the fabric needs a link to. Room messages are not
-// relayed, so a location whose room guests are visible to other locations links to all others.
+// neighbours returns the locations that the fabric needs a link to. Presence messages are not
+// relayed, so a location whose clients in presence rooms are visible to other locations links to all others.
 func (h *hosted) neighbours() (names []string) {
 	if rooms := h.rooms.Load(); rooms != nil && rooms.HasSharedGuests() {
 		for _, m := range h.fabric.Status().Members.Counted() {
@@ -186,11 +186,11 @@ func (d *peerUpdates) more() bool {
 // that to a goroutine that is already doing so.
 func (n *Node) introducePeers() {
 	for pending := n.peerUpdates.begin(); pending; pending = n.peerUpdates.more() {
-		introduceWanted(n)
+		updateTransportPeers(n)
 	}
 }
 
-func introduceWanted(n *Node) {
+func updateTransportPeers(n *Node) {
 	n.mu.Lock()
 	known := maps.Clone(n.extra)
 	n.mu.Unlock()

@@ -22,7 +22,7 @@ import (
 // ownerService starts one kind of background work for a fabric. stop returns when that work has ended.
 type ownerService func(h *hosted) (stop func())
 
-// ownerServices lists all background work that the owner of a fabric does. A service may use those before it.
+// ownerServices lists all background work of a fabric's owner, the machine that runs it at this location. A service may use those before it.
 func ownerServices() []ownerService {
 	startSubjects := func(h *hosted) (stop func()) {
 		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))
@@ -120,7 +120,7 @@ func startPipelines(h *hosted) (stop func()) {
 }
 
 func startPresence(h *hosted) (stop func()) {
-	rooms := presence.New(h.node.cfg.Location.Name, h.node.env, h.sendOfRooms)
+	rooms := presence.New(h.node.cfg.Location.Name, h.node.env, h.sendRoomFrame)
 	rooms.OnShared = h.node.nudge
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -170,7 +170,7 @@ const (
 	peerCheckInterval = 50 * time.Millisecond
 )
 
-// awaitCopy waits up to handOverTimeout until another location has some entries, as long as one is connected.
+// awaitCopy waits up to handOverTimeout until another location has the given entries, as long as one is connected.
 func awaitCopy(ctx context.Context, r *replication.Runner, entries clock.Vector) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()

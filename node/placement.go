@@ -21,11 +21,11 @@ import (
 const (
 	// everywhereLevel is the first feature level that reads listing.Listing.Everywhere.
 	everywhereLevel = feature.Cells
-	// adoptionWait bounds how long a new location delays its start for the anchors of its fabrics.
+	// adoptionWait bounds how long a new location delays its start to be admitted to its fabrics.
 	adoptionWait = 10 * time.Second
 )
 
-// placement keeps each fabric's list of locations (listing.Listing) consistent with the locations that the installation has.
+// placement keeps each fabric's list of locations (listing.Listing) consistent with the locations that the installation (the planet) has.
 type placement struct {
 	node   *Node
 	system *hosted
@@ -77,7 +77,7 @@ func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error
 	return nil
 }
 
-// checkJoin refuses the joins that the list of a fabric does not rule out.
+// checkJoin refuses an evicted location, and a version too old for fabrics that live everywhere. A fabric's list catches neither case.
 func (p placement) checkJoin(r cluster.JoinRequest) error {
 	members := p.system.fabric.Status().Members
 	// A replaced location stays listed. If its old process returns, it must not take the place of the new one.
@@ -96,8 +96,9 @@ func (p placement) checkJoin(r cluster.JoinRequest) error {
 	return nil
 }
 
-// completeEvictions runs at the anchor of a fabric. If that is a tenant's _system, it evicts the members that the planet has evicted: no list
-// keeps a running location from joining again before the last step of its eviction. It reports whether there were none.
+// completeEvictions evicts from a tenant's _system fabric the members that the planet has evicted. That fabric has no list of locations,
+// so a running location can rejoin it while being evicted. The caller is the fabric's anchor, the member that decides on membership.
+// The result is true if there was nobody to evict.
 func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool) {
 	if h.reg.Name != systemID {
 		return true
@@ -153,7 +154,7 @@ func (p placement) awaitFabrics(ctx context.Context) {
 	}
 }
 
-// dropLost drops a fabric that is listed here and that no location holds, and reports whether it was one.
+// dropLost drops a fabric that is listed here and that no location holds, and reports whether the fabric was lost in this way.
 func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
 	n := p.node
 	l := n.latest()[fabricName{tenant, name}]

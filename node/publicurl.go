@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// publicURL returns http.url, or else http.fallback-url. A location with certificates refuses plain HTTP, so the fallback follows them.
+// publicURL returns http.url, or else http.fallback-url. A location with certificates refuses plain HTTP, so its fallback gets https.
 func (c HTTPConfig) publicURL() string {
 	if c.URL != "" {
 		return c.URL

@@ -25,7 +25,7 @@ const (
 	viewsTimeout  = 10 * time.Second // of one wait for materialized queries
 )
 
-// regionPurger does a member's part of the erasures of one region.
+// regionPurger physically removes erased or moved persons (closed data subjects) from this location's copy of a region; see cluster/subject.
 type regionPurger struct {
 	fabric   *fabric.Fabric
 	id       string
@@ -36,7 +36,7 @@ type regionPurger struct {
 }
 
 // purge removes closed data subjects from all files of the location, and returns those that are gone. It runs on the
-// machine that runs the region, once the removal of their documents is stable. waitsFor quotes no data.
+// machine that runs the region, once all members have removed the documents. waitsFor says what delays the rest, without user data.
 func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
@@ -79,7 +79,7 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 	return "", nil
 }
 
-// removeAuxiliaryData removes what a subject has besides the documents of placed collections, such as timers, messages and points.
+// removeAuxiliaryData removes what a subject has besides its documents, such as timers, messages and points.
 func removeAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for {
 		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, purgeRemovals) })
@@ -107,7 +107,7 @@ func prefixRange(prefix []byte) pebble.Range {
 
 // rangesOf returns all keys that can hold data of a fabric.
 func rangesOf(id string, number uint32) []pebble.Range {
-	return []pebble.Range{prefixRange(layout.Prefix(number)), prefixRange(unsentOf(id))}
+	return []pebble.Range{prefixRange(layout.Prefix(number)), prefixRange(unsentPrefix(id))}
 }
 
 func purgeRetry() backoff.Policy {
@@ -170,7 +170,7 @@ func newFilePurger(db *store, folder string, s *shared, log *slog.Logger) filePu
 // departedSpace, followed by its number, lists a region that has left the location and may still be in its files.
 const departedSpace = "np"
 
-// run also purges the regions that have left, because one of them may be an earlier copy of this one. It returns their keys in
+// run purges the ranges of r, and all regions that have left the location, since one may be an earlier copy of r's region. It returns their keys in
 // departedSpace. The last batch that the store has applied must not hold the data.
 func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [][]byte, err error) {
 	it, err := p.db.Scan([]byte(departedSpace), layout.End([]byte(departedSpace)))
@@ -222,7 +222,7 @@ func (p filePurger) markDeparted(number uint32) error {
 	return newRegistry(p.db).apply(batch)
 }
 
-// purgeDeparted runs on the owner until the regions that have left are in no file.
+// purgeDeparted retries on the leading machine until the regions that have left are in no file.
 func (p filePurger) purgeDeparted(ctx context.Context) {
 	for attempt := 1; ; attempt++ {
 		departed, err := p.run(ctx, machine.PurgeRequest{})

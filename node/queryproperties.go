@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
+// These messages keep the query settings equal on a location's leading machine (the owner) and its followers.
 // Both carry an offload.Change. The notification precedes the reply to any later read index, so a follower knows of a change before
 // it answers a later query.
 const (

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// An incarnation is one membership of this location in a fabric, from its join until it leaves, is evicted or is restored.
 // Transactions that an ended incarnation committed but never sent are committed again once
 // this location has the fabric as a new incarnation. Until then each is stored under
 //
@@ -31,7 +32,9 @@ const (
 	unsentBatch     = 4 << 20          // bytes per write to the store
 )
 
-func unsentOf(id string) []byte { return append(append(append([]byte(nil), unsentSpace...), id...), 0) }
+func unsentPrefix(id string) []byte {
+	return append(append(append([]byte(nil), unsentSpace...), id...), 0)
+}
 
 // keepUnsent stores this incarnation's transactions after a time. The salvage file (salvage.go) has them too,
 // so a failure is only logged and does not stop the rejoin.
@@ -44,7 +47,7 @@ func (h *hosted) keepUnsent(after clock.Time) {
 	db := h.node.db
 	batch, size := db.NewBatch(), 0
 	err := h.fabric.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
-		key := binary.BigEndian.AppendUint32(unsentOf(h.reg.ID), uint32(stamp.Origin))
+		key := binary.BigEndian.AppendUint32(unsentPrefix(h.reg.ID), uint32(stamp.Origin))
 		value := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(record)), uint64(incarnation.Incarnation))
 		batch.Set(binary.BigEndian.AppendUint64(key, uint64(stamp.Time)), append(value, record...))
 		if size += len(record); size < unsentBatch {
@@ -104,7 +107,7 @@ func (h *hosted) commitAgain() {
 
 // recommitEntry handles one transaction. ended is false if its incarnation is still the current one.
 func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
-	stamp, joined, record, err := unsentIn(key, value)
+	stamp, joined, record, err := decodeUnsent(key, value)
 	if err != nil {
 		return outcome, true, err
 	}
@@ -129,7 +132,7 @@ func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, k
 	return outcome, true, err
 }
 
-func unsentIn(key, value []byte) (stamp clock.Stamp, joined clock.Time, record []byte, err error) {
+func decodeUnsent(key, value []byte) (stamp clock.Stamp, joined clock.Time, record []byte, err error) {
 	if len(key) < 12 || len(value) < 8 {
 		return stamp, 0, nil, fmt.Errorf("unsent transaction %x: %w", key, kv.ErrCorrupt)
 	}
@@ -140,7 +143,7 @@ func unsentIn(key, value []byte) (stamp clock.Stamp, joined clock.Time, record [
 
 // firstUnsent returns the oldest stored transaction of a fabric, or nil.
 func firstUnsent(db kv.DB, id string) (key, value []byte, err error) {
-	space := unsentOf(id)
+	space := unsentPrefix(id)
 	end := append([]byte(nil), space...)
 	end[len(end)-1] = 1
 	it, err := db.Scan(space, end)

@@ -19,10 +19,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These methods run on the owner of a location. Each takes a regional.Change, and replies with the vector of the system fabric.
+// These methods run on the leading machine of a location. Each takes a regional.Change, and replies with the version vector of the system fabric.
 const (
 	methodCreateRegion = "admin.create" // at the location that the client has asked
-	methodClaimRegion  = "admin.claim"  // at the anchor of the parent
+	methodClaimRegion  = "admin.claim"  // at the parent's anchor, the location that decides on its membership
 	methodFoundRegion  = "admin.found"  // at the first member
 	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
 	methodShrinkRegion = "admin.shrink" // at a member that stays
@@ -105,7 +105,7 @@ func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings
 	return d.node.routes.Sync(ctx)
 }
 
-// parent returns the listing of the parent, after checking that it has all the locations.
+// parent returns the listing of the parent, after checking that every requested location holds the parent.
 func (c regionChange) parent() (listing.Listing, error) {
 	parent := c.node.regions.parentIn(c.node.regions.reader().latestOf(fabricName{c.ref.Tenant, c.ref.Fabric}), c.ref)
 	if !parent.Lives() {
@@ -152,7 +152,7 @@ func (c regionChange) claim(ctx context.Context) error {
 		return regional.Exists(c.ref)
 	}
 	defer creating.Delete(c.ref)
-	return c.ask(ctx, methodFoundRegion, c.Locations...) // the founder first waits for the listings that this location has
+	return c.ask(ctx, methodFoundRegion, c.Locations...) // the receiver first catches up with this location's directory
 }
 
 // awaitJoins gives new members a moment to copy the region. Slower ones do so in the background.
@@ -166,7 +166,7 @@ func (c regionChange) awaitJoins(ctx context.Context, locations []string) {
 	probes.Wait()
 }
 
-// found creates the region, with this location as its founder.
+// found creates the region, with this location as its first member.
 func (c regionChange) found(ctx context.Context) error {
 	n := c.node
 	parent, err := c.parent()

@@ -18,8 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
-// A call goes from a follower to its owner, from there to the owner of a member, and from there to the machine that runs the region.
-// It skips the steps that it does not need.
+// A location with several machines has one leader, the owner; the others are followers. A call to a region takes up to three hops:
+// from a follower to its owner, on to the owner of a location that holds the region (a member), and on to the machine that runs the region.
 const (
 	methodRegion = "region" // between locations, and in both directions between machines
 
@@ -75,7 +75,7 @@ func (c regionCall) route(ctx context.Context) ([]byte, error) {
 	return c.tryEach(ctx, r.nearest)
 }
 
-// tryEach asks the locations until one does not decline. It asks silent ones last.
+// tryEach asks the locations until one does not decline. It asks those that seem down last.
 func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, error) {
 	var reasons []string
 	if len(locations) > 0 && locations[0] == c.From {
@@ -87,7 +87,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 	}
 	if len(locations) > 1 {
 		heard := c.node.regions.system.Load().heard()
-		up := onlyHeard(locations, heard)
+		up := filterUp(locations, heard)
 		locations = append(up, slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return heard[name] })...)
 	}
 	for _, location := range locations {
@@ -191,7 +191,7 @@ func (d *regionDirectory) answerLocation(ctx context.Context, from string, messa
 	return reply, nil
 }
 
-// admit waits for what the calling location has seen, and declines unless that is a member of the parent.
+// admit waits until this location has caught up with the calling one. It declines a caller that is not a member of the region's parent.
 func (c regionCall) admit(ctx context.Context) error {
 	n := c.node
 	if !n.started.Load() {
@@ -240,7 +240,7 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 
 const errRegionMoves = regioncall.Declined("is moving the region to another machine")
 
-// runOnMachine makes a move of the region wait for the call.
+// runOnMachine handles the call here, or relays it to the machine that runs the region. A move of the region waits for a call that runs here.
 func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]byte, error) {
 	n := c.node
 	ctx, cancel := context.WithCancel(ctx)

@@ -95,7 +95,8 @@ func (d *regionDirectory) checkJoin(joined named, r cluster.JoinRequest) error {
 		"upgrade that location first, then it can join", joined.ref().Fabric, r.Name)}
 }
 
-// preventDowngrade marks the store once it has a fabric with regions, at outsiders too. It returns false if the caller should try again.
+// preventDowngrade marks the store once it has a fabric with regions, even if this location holds none of those regions.
+// It returns false if the caller should try again.
 func (c comparison) preventDowngrade() (done bool) {
 	n := c.node
 	for _, l := range c.listings {

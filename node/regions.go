@@ -22,42 +22,50 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// regionDirectory finds, calls and manages regions: child fabrics for the rows that only some locations may store. It reads them
-// from the directory of fabrics in the system fabric, and implements regional.Directory and regional.Admin.
+// regionDirectory finds, calls and manages regions: child fabrics for the rows that only some locations may store. It implements
+// regional.Directory and regional.Admin.
+//
+// Its source is the directory: two collections of the system fabric, which every location holds. One describes the locations. The other
+// has a listing for each fabric, which names the locations that hold it (its members). A region is listed as the fabric PARENT.REGION.
 type regionDirectory struct {
 	node     *Node
-	system   atomic.Pointer[hosted]
-	version  atomic.Uint64 // grows with each change of the directory's collections
+	system   atomic.Pointer[hosted] // the system fabric; a hosted is a fabric that this process has opened
+	version  atomic.Uint64          // grows with each change of the directory's collections
 	cached   atomic.Pointer[regionCatalog]
 	reading  sync.Mutex // held while the catalog is rebuilt
 	handlers sync.Map   // method to regional.Handler
-	creating sync.Map   // the regional.Refs that this location, as the anchor of their parent, is creating
-	// absent is the parent of a region while this machine lacks the real one. Like a fabric that is being copied, it is not Here.
+	creating sync.Map   // the regional.Refs whose creation this location is coordinating
+	// absent returns an empty placeholder for a parent that this machine does not have yet. Its Here method reports false: it has no data.
 	absent func() *fabric.Fabric
 }
 
-// regionCatalog is one state of the directory. It never changes.
+// regionCatalog is an immutable snapshot of the regions in the directory.
 type regionCatalog struct {
 	version  uint64
-	planet   member.Table
+	planet   member.Table // all locations of the installation
 	byParent map[fabricName][]regional.Info
 	regions  map[regional.Ref]*listedRegion
 }
 
+// listedRegion is the listing of a region, with that of its parent.
+//
+// A fabric that is dropped and created again can keep its id, so its founders identify it: the member numbers (clock.Origin) of the
+// locations that created it. There are several if locations created the same name concurrently.
 type listedRegion struct {
 	listing.Listing
 	parent         listing.Listing
-	founders       []clock.Origin // the live ones
+	founders       []clock.Origin // without those whose creation was dropped
 	parentFounders []clock.Origin
-	nearest, urls  []string // of the members, the nearest first
+	nearest, urls  []string // names and client URLs of the members, the nearest first
 }
 
-// refOf names the region that a fabric is. Ref.Region is empty for other fabrics.
+// refOf splits a fabric's name into parent and region. Ref.Region is empty if the fabric is not a region.
 func refOf(tenant, name string) regional.Ref {
 	parent, regionName := region.SplitFabric(name)
 	return regional.Ref{Tenant: tenant, Fabric: parent, Region: regionName}
 }
 
+// ref is refOf for the tenant and name under which a local fabric is registered.
 func (n named) ref() regional.Ref { return refOf(n.Tenant, n.Name) }
 
 func (n named) isRegionOf(parent named) bool {
@@ -65,7 +73,7 @@ func (n named) isRegionOf(parent named) bool {
 	return ref.Region != "" && ref.Tenant == parent.Tenant && ref.Fabric == parent.Name
 }
 
-// parentIn returns the latest listing of a region's parent. The planet's system fabric has none, so it makes one up, without locations.
+// parentIn returns the latest listing of a region's parent. The system fabric is not listed, so it gets a synthetic listing without locations.
 func (d *regionDirectory) parentIn(latest map[fabricName]listing.Listing, ref regional.Ref) listing.Listing {
 	if ref.Fabric == systemID && ref.Tenant == d.system.Load().reg.Tenant {
 		return listing.Listing{ID: systemID, Tenant: ref.Tenant, Name: systemID}
@@ -73,7 +81,7 @@ func (d *regionDirectory) parentIn(latest map[fabricName]listing.Listing, ref re
 	return latest[fabricName{ref.Tenant, ref.Fabric}]
 }
 
-// inParent reports whether the parent's list names a location.
+// inParent reports whether a location is listed as a member of the region's parent.
 func (r *listedRegion) inParent(location string) bool {
 	return r.parent.Name == systemID || r.parent.Locations[location]
 }
@@ -84,11 +92,12 @@ func (d *regionDirectory) opened(h *hosted) {
 		h.parent.start(h)
 	}
 	if h.reg.ID == systemID {
-		h.fabric.Observers().Add(d.observe) // it ends with the fabric
+		h.fabric.Observers().Add(d.observe) // never removed: the observer is needed as long as the fabric is open
 		d.system.Store(h)
 	}
 }
 
+// observe invalidates the cached catalog when a commit changes the directory. A nil record means that anything may have changed.
 func (d *regionDirectory) observe(r *changelog.Record) {
 	if r == nil {
 		d.version.Add(1)
@@ -160,12 +169,13 @@ func (d *regionDirectory) fill(c *regionCatalog) {
 	}
 	for _, parent := range slices.Collect(maps.Keys(c.byParent)) {
 		list := c.byParent[parent]
-		c.byParent[fabricName{name: parent.name}] = list
+		c.byParent[fabricName{name: parent.name}] = list // for List without a tenant
 		slices.SortFunc(list, func(a, b regional.Info) int { return cmp.Compare(a.Name, b.Name) })
 	}
 }
 
-// byDistance sorts the locations that are in the planet, with this one first. It goes by coordinates, so that all machines agree.
+// byDistance sorts locations by their distance from this one, and omits others that are not in the installation. It uses coordinates
+// instead of measured latency, so that all machines of this location agree.
 func (d *regionDirectory) byDistance(planet member.Table, locations map[string]bool) []string {
 	here, trips := d.node.cfg.Location, map[string]time.Duration{}
 	from := mesh.Place{ID: here.Name, Latitude: here.Latitude, Longitude: here.Longitude}
@@ -179,7 +189,7 @@ func (d *regionDirectory) byDistance(planet member.Table, locations map[string]b
 	return slices.SortedFunc(maps.Keys(trips), func(a, b string) int { return cmp.Or(cmp.Compare(trips[a], trips[b]), cmp.Compare(a, b)) })
 }
 
-// List implements regional.Directory. Without a tenant it returns the regions of some fabric of that name.
+// List implements regional.Directory. If tenant is empty, it picks any tenant whose fabric of that name has regions.
 func (d *regionDirectory) List(tenant, parent string) []regional.Info {
 	return d.catalog().byParent[fabricName{tenant, parent}]
 }
@@ -215,7 +225,7 @@ const regionJoinWait = 3 * time.Second
 func (d *regionDirectory) Open(ctx context.Context, ref regional.Ref) (*fabric.Fabric, error) {
 	h, err := d.awaitCopy(ctx, ref)
 	if err == nil {
-		err = h.parent.copier.Sync(ctx)
+		err = h.parent.copier.Sync(ctx) // the region needs the parent's current schema
 	}
 	if err != nil {
 		return nil, err
@@ -223,7 +233,7 @@ func (d *regionDirectory) Open(ctx context.Context, ref regional.Ref) (*fabric.F
 	return h.fabric, nil
 }
 
-// awaitCopy returns the region once this machine has it and its parent in full.
+// awaitCopy returns the region once this machine has complete copies of both the region and its parent.
 func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hosted, error) {
 	n, here := d.node, d.node.cfg.Location.Name
 	var began time.Duration
@@ -242,12 +252,12 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		if attempt == 0 {
 			began = n.env.Clock.Monotonic()
 		}
-		if f := n.shared.follower; f != nil {
+		if f := n.shared.follower; f != nil { // another machine leads this location; this one opens fabrics on demand
 			f.fabrics.tryFollow(ctx, routing.Fabric{Tenant: r.Tenant, Name: r.Name})
 		} else if h == nil && attempt == 0 {
-			n.nudge()
+			n.nudge() // wakes the reconciler, which joins the region
 		} else if h != nil && h.registered.Load().Joining {
-			began = min(began, h.parent.since)
+			began = min(began, h.parent.since) // all requests share one wait, counted from when the region was opened
 		}
 		if n.env.Clock.Monotonic() > began+regionJoinWait || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
 			return nil, api.Fail(api.RegionUnreachable, "region %q is still being copied to location %s", ref.Region, here)
@@ -255,12 +265,13 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 	}
 }
 
-// isUsableCopy reports whether a fabric, which may be nil, is an open and complete copy of what one of the founders has created.
+// isUsableCopy reports whether h, which may be nil, is open (its context lasts has not ended), has all its data, and passes foundedBy.
 func isUsableCopy(founders []clock.Origin, h *hosted) bool {
 	return h != nil && h.lasts.Err() == nil && !h.registered.Load().Joining && h.fabric.Here() && foundedBy(founders, h.fabric)
 }
 
-// foundedBy tells a fabric from a dropped one with the same id.
+// foundedBy reports whether the member table of f has one of the founders. If not, f is left over from a dropped fabric with the same id.
+// A listing without founders, as earlier versions wrote it, matches any fabric.
 func foundedBy(founders []clock.Origin, f *fabric.Fabric) bool {
 	_, members := f.Known()
 	return len(founders) == 0 || slices.ContainsFunc(founders, func(o clock.Origin) bool { return members.StateOf(o) != 0 })

@@ -20,11 +20,11 @@ type parentLink struct {
 	directory *regionDirectory
 	since     time.Duration          // monotonic, when the region was opened
 	region    atomic.Pointer[hosted] // nil until its fabric is open
-	last      atomic.Pointer[hosted]
+	last      atomic.Pointer[hosted] // the parent as last resolved
 	copier    *regionschema.Copier
 }
 
-// scope returns the scope with which a fabric is opened, and links a region to its parent.
+// scope links a region to its parent, and returns the region's name and that link for fabric.Config. Other fabrics get the zero Scope.
 func (d *regionDirectory) scope(h *hosted) fabric.Scope {
 	name := h.reg.ref().Region
 	if name == "" {
@@ -41,8 +41,8 @@ func (p *parentLink) fabric() *fabric.Fabric {
 	return p.directory.absent()
 }
 
-// hosted returns the parent, which may be closed, or nil if this machine has not had it. A dropped region never gets the next
-// fabric of its parent's name, into which it would copy its definitions.
+// hosted returns the parent, which may be closed, or nil if this machine has not had it. A dropped region is never linked to a new
+// fabric that reuses the parent's name, because the region would copy its schema into that fabric.
 func (p *parentLink) hosted() *hosted {
 	last, child := p.last.Load(), p.region.Load()
 	if child == nil || last != nil && last.lasts.Err() == nil {
@@ -62,7 +62,7 @@ func (p *parentLink) hosted() *hosted {
 	return h
 }
 
-// await returns when this machine has the parent. The link of a fabric that is no region is nil.
+// await returns when this machine has the parent. p is nil for a fabric that is not a region.
 func (p *parentLink) await(ctx context.Context) error {
 	for pause := time.Millisecond; p != nil && p.hosted() == nil; pause = min(2*pause, time.Second) {
 		if err := env.Sleep(ctx, p.directory.node.env.Clock, pause); err != nil {
@@ -72,14 +72,14 @@ func (p *parentLink) await(ctx context.Context) error {
 	return nil
 }
 
-// followable reports, on the owner, whether other machines can read the parent of the listed region.
+// followable reports, on the location's leading machine, whether other machines can read the parent of the listed region.
 func (p *parentLink) followable(l listing.Listing) bool {
 	h := p.hosted()
 	return h != nil && p.directory.hasParent(l) && !h.registered.Load().Joining && !h.copying()
 }
 
-// start copies definitions between the region and its parent until the region is closed. A followed region needs that too, because this
-// machine may run the parent.
+// start copies schema changes between the region and its parent until the region is closed. It does so even if another machine
+// runs the region, because this one may run the parent.
 func (p *parentLink) start(h *hosted) {
 	n := p.directory.node
 	p.copier = regionschema.New(h.fabric, n.env.Clock)
@@ -120,7 +120,8 @@ func (f *followerFabrics) parentReadable(name routing.Fabric) bool {
 	return ref.Region == "" || f.readable(routing.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
 }
 
-// tryFollow opens a fabric for reads. It returns when ctx ends, because the caller may be a service for which a release waits while it holds f.mu.
+// tryFollow opens a fabric for reads. It returns when ctx ends, to avoid a deadlock: release holds f.mu while it waits for a
+// fabric's services to stop, and the caller may be one of them.
 func (f *followerFabrics) tryFollow(ctx context.Context, name routing.Fabric) {
 	done := make(chan struct{})
 	go func() { // it ends with the connection to the owner

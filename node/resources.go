@@ -15,12 +15,12 @@ type Resources struct {
 	Volume    func(folder string) int64 // the capacity of a folder's file system
 }
 
-// MachineResources returns those of this process.
+// MachineResources returns the resources available to this process.
 func MachineResources() Resources {
 	return Resources{Container: env.ContainerMemory(), Memory: int64(env.Memory()), Volume: volumeBytes}
 }
 
-// volumeBytes asks the nearest parent of a folder that does not exist yet.
+// volumeBytes returns the capacity of a folder's file system. If the folder does not exist yet, it uses the nearest ancestor that does.
 func volumeBytes(folder string) int64 {
 	for ; ; folder = filepath.Dir(folder) {
 		if usage, err := disk.Real().GetDiskUsage(folder); err == nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // Restorer copies a backup into a data folder, which must be empty or absent. The restored
-// location takes a new incarnation in every fabric, because it must not reuse stamps from
+// location takes a new member identity (incarnation) in every fabric, because it must not reuse commit timestamps from
 // after the backup.
 type Restorer struct {
 	Backup, Data string
@@ -34,7 +34,7 @@ type Restorer struct {
 	Progress func(done, total int64)
 	// OnMissing, if set, receives each fabric that the location should have, and of which the backup has no complete copy.
 	OnMissing func(tenant, fabric string)
-	// Erasures has the record keys of the data subjects that must not come back.
+	// Erasures has the hashed names (region.RecordKey) of erased persons, whose data must not come back.
 	Erasures map[RegionName][]string
 	// Newest, if set, returns a later state than Plan. Its erasures apply to the regions that Erasures lacks.
 	Newest func(context.Context) (*backup.Plan, error)

@@ -28,7 +28,7 @@ type RegionName struct{ Tenant, Fabric, Region string }
 
 func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(n.Fabric, n.Region) }
 
-// RestoredRegion says what a restore has done about the erasures of a region.
+// RestoredRegion says what a restore has done to keep the erased persons (data subjects) of a region from coming back.
 type RestoredRegion struct {
 	RegionName
 	Rejoins bool // it will take the data and erasures of its other members
@@ -44,7 +44,7 @@ type restoredRegion struct {
 	core *fabric.Core
 }
 
-// regionsIn returns some of the regions whose data a store has.
+// regionsIn returns the wanted regions whose data a store has.
 func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restoredRegion, err error) {
 	regs, err := newRegistry(db).fabrics()
 	for _, reg := range regs {
@@ -71,7 +71,7 @@ func (g restoredRegion) erased() ([]string, error) {
 	return e.Subjects, errors.Join(err, v.Close())
 }
 
-// applyErasures removes erased data subjects from the regions that go on from the backup, and from the files of the folder.
+// applyErasures removes erased data subjects from the regions that will not rejoin other members, and from the files of the folder.
 func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
 	regions, err := regionsIn(db, func(reg registration) bool { return r.isolated == nil || reg.neededBy(*r.isolated) })
 	if err != nil {
@@ -145,8 +145,8 @@ func (p fabricPrefixes) filter(first, last []byte) bool {
 	return !p[string(prefix)] || !bytes.HasPrefix(last, prefix)
 }
 
-// erase erases the listed subjects and those whose erasure was under way, and returns how many those are. A temporary copy
-// may keep them in its files, and the new names of those that had moved.
+// erase erases the listed subjects and those whose erasure was under way, and returns how many those are. For a temporary copy
+// it does not purge the files, and skips subjects that had moved and were purged, whose records still hold their new names.
 func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool) (int, error) {
 	hashes, err := g.erased()
 	hashes = append(hashes, listed...)
@@ -174,7 +174,7 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 	return len(hashes), purgeFolder(ctx, g.db, folder, machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes})
 }
 
-// takeOver ends all incarnations of the backup, so that a new one can write every document. The start replaces that one too.
+// takeOver replaces all members in the backup with one new identity, which can write every document. The location takes another when it starts.
 func (g restoredRegion) takeOver(ctx context.Context, f *fabric.Fabric) error {
 	self, _ := g.core.Members().ByOrigin(g.core.Self())
 	fresh, join, err := f.Reincarnate(ctx, member.Change{Kind: member.Join, Name: self.Name, Address: self.Address})
@@ -203,7 +203,7 @@ func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	if err := (subject.Restored{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
 		return err
 	}
-	const passes = 20 // a pass ends early if upkeep commits something that is not stable yet
+	const passes = 20 // a pass ends early if background maintenance commits something that is not stable yet
 	for attempt := 1; ; attempt++ {
 		if err := removeAuxiliaryData(ctx, f, e); err != nil {
 			return err

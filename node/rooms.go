@@ -5,7 +5,7 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Frames about the rooms of a fabric share the queue of replication's control frames, but have their own fabric id. A version
+// Frames about a fabric's presence rooms share the queue of replication's control frames, but have their own fabric id. A version
 // without rooms has no fabric with that id and ignores them.
 const (
 	roomsPrefix           = "rooms/"
@@ -23,7 +23,7 @@ func roomsOf(n *Node) func(tenant, name string) (*presence.Rooms, error) {
 	}
 }
 
-func (h *hosted) sendOfRooms(to string, frame []byte) error {
+func (h *hosted) sendRoomFrame(to string, frame []byte) error {
 	return h.node.streams.SendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, maxQueuedControlBytes)
 }
 

@@ -87,7 +87,7 @@ func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 	if err := h.fabric.Flush(ctx); err != nil {
 		return fmt.Errorf("salvage: %w", err)
 	}
-	name := fmt.Sprintf("%s%d.jsonl", salvageFilesOf(h.reg.ID), n.env.Clock.WallMs())
+	name := fmt.Sprintf("%s%d.jsonl", salvageFilePrefix(h.reg.ID), n.env.Clock.WallMs())
 	s := salvage{fs: n.db.Files(), name: n.shared.fs.PathJoin(n.cfg.Data, name)}
 	if err := s.take(h, after); err != nil {
 		return fmt.Errorf("salvage: %w", err)

@@ -21,8 +21,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// salvageFilesOf returns how the names of a fabric's salvage files begin.
-func salvageFilesOf(id string) string {
+// salvageFilePrefix returns how the names of a fabric's salvage files begin.
+func salvageFilePrefix(id string) string {
 	return salvagePrefix + strings.NewReplacer(":", "-", "/", "-").Replace(id) + "-"
 }
 
@@ -39,7 +39,7 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 	for _, name := range slices.Backward(names) { // what a crash has left comes before its original
 		path := fs.PathJoin(folder, name)
 		switch {
-		case !strings.HasPrefix(name, salvageFilesOf(r.FabricID)):
+		case !strings.HasPrefix(name, salvageFilePrefix(r.FabricID)):
 		case strings.HasSuffix(name, cleaningSuffix):
 			err = fs.Remove(path)
 		default:
@@ -56,7 +56,7 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 type salvageCleaner struct {
 	fs       disk.FS
 	subjects *fabric.SubjectSet
-	finished bool // else the file may be open; it then has nothing of a purged subject, and is not replaced
+	finished bool // false if the file may still be written; one that is has no data of a purged subject, and must not be replaced
 }
 
 func (c salvageCleaner) file(path string) error {

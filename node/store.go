@@ -11,13 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// store is the store of a location. Reads also go through the writer, which ends them when another machine has taken over.
+// store is the store of a location. Reads also go through the writer, which fails them when another machine has taken over.
 type store struct {
 	*pebble.DB
 	writer kv.DB // takes the batches: DB itself, or what passes them on to it
 	// delegated has, on a follower, the *replicated.Delegate of each fabric that runs there, by its number.
 	delegated sync.Map
-	handoff   *backup.Handoff // of the last shipper, if the store was opened as that left it
+	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
 	purging   chan struct{}   // has an element while the files are purged; nil in a location of several machines
 	folder    *handoffFolder  // nil in a location of several machines
 }
@@ -76,7 +76,7 @@ func openOwnStore(n *Node) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A damaged table does not keep a single machine from serving the others.
+	// A damaged table does not keep a single machine from serving the other tables.
 	if position, _ := replicated.PositionOf(db); position.Group != 0 {
 		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
 			"to go on without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// subjectService connects the moves and erasures of data subjects to a location.
+// subjectService runs package subject at this location, which moves a person's rows between regions and erases them.
 type subjectService struct {
 	directory regional.Directory
 	env       env.Env
@@ -31,7 +31,7 @@ func (s subjectService) register() {
 	}
 }
 
-// runner returns the background work of a fabric, which ends at once unless that is a region.
+// runner returns the background work of a region. For any other fabric the work ends at once.
 func (s subjectService) runner(fabricName string, purger regionPurger) func(context.Context, compute.Env) {
 	return func(ctx context.Context, e compute.Env) {
 		if parent, name := region.SplitFabric(fabricName); name != "" {

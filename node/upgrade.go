@@ -69,7 +69,7 @@ func hasTakenName(v *fabric.View, c *fabric.Collection) (bool, error) {
 }
 
 // differsFromSystem reports whether a collection has an option or a document that the system collection of that name never has.
-// Each shape lists the members of one kind of the system's documents.
+// Each shape lists the field names of one kind of the system's documents.
 func differsFromSystem(v *fabric.View, c *fabric.Collection, shapes ...string) (differs bool, err error) {
 	if c.Local || c.Model != api.ModelDoc || c.WaitForSync || c.AllowAsync || c.HasStream || !c.HoldsDocuments() ||
 		len(c.Indexes)+len(c.Extra) > 0 || !c.CRDT.Empty() {
@@ -77,13 +77,13 @@ func differsFromSystem(v *fabric.View, c *fabric.Collection, shapes ...string) (
 	}
 	err = v.Each(c.Name, "", false, func(d fabric.Document) bool {
 		doc, err := d.Value()
-		differs = err != nil || !slices.ContainsFunc(shapes, func(shape string) bool { return hasMembers(doc, shape) })
+		differs = err != nil || !slices.ContainsFunc(shapes, func(shape string) bool { return hasFields(doc, shape) })
 		return !differs
 	})
 	return differs, err
 }
 
-func hasMembers(doc value.Value, names string) bool {
+func hasFields(doc value.Value, names string) bool {
 	for name := range strings.FieldsSeq(names) {
 		if _, ok := doc.Get(name); !ok {
 			return false

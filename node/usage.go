@@ -14,7 +14,7 @@ import (
 // usageKeys is the store's key prefix for tenants' usage. The tenant's name and a zero byte follow it.
 const usageKeys = "nu"
 
-// tenantFigures defines each figure of a tenant as a function of its current and previous counters.
+// tenantFigures defines each usage metric of a tenant as a function of its current and previous counters.
 var tenantFigures = []struct {
 	figures.Figure
 	compute func(now, before *api.UsageCounters) float64

@@ -18,6 +18,7 @@ func upkeepEngine(n *Node) *query.Engine {
 		Workers: 1, SlowAfter: math.MaxInt64}})
 }
 
+// upkeepConfig configures the maintenance of a fabric's materialized queries. Turn makes that work use the tenant's share of the processor.
 func upkeepConfig(h *hosted) matview.Config {
 	n := h.node
 	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,

@@ -1,5 +1,8 @@
 // Package eviction plans the eviction of locations from many fabrics. Its input is the directory and a survey of the locations that hold the fabrics.
 //
+// The targets are the locations to evict. Only a fabric's anchor, the member that decides on membership, can commit an eviction.
+// The directory lists the locations that should hold each fabric, and the planet is all locations of the installation.
+//
 // A plan depends only on the current membership, so an interrupted eviction is continued by planning again. The choice of a new anchor
 // does not depend on the location that plans.
 //
@@ -16,7 +19,7 @@ import (
 
 // Report is the answer of one location to the survey.
 type Report struct {
-	Up       []string           `json:"up,omitempty"` // the targets that it hears
+	Up       []string           `json:"up,omitempty"` // the targets that this location sees as running
 	Replicas map[string]Replica `json:"replicas"`     // its complete copies, by the id of the fabric
 	Outdated bool               `json:"-"`            // its version does not know the survey
 	Err      error              `json:"-"`            // why it did not answer
@@ -26,7 +29,7 @@ type Report struct {
 type Replica struct {
 	Anchor   string   `json:"anchor"`
 	Epoch    uint16   `json:"epoch,omitempty"`
-	Targets  []string `json:"targets,omitempty"` // those that are members
+	Targets  []string `json:"targets,omitempty"` // the targets that are members
 	ReadOnly bool     `json:"readOnly,omitempty"`
 }
 
@@ -57,7 +60,7 @@ type Step struct {
 // Obstacle says why an eviction is blocked. It is a template for the names of fabrics, so that one message can list several.
 type Obstacle struct{ before, after string }
 
-// Describe completes the sentence.
+// Describe returns the message for the given fabrics.
 func (o Obstacle) Describe(fabrics ...string) string {
 	return o.before + strings.Join(fabrics, ", ") + o.after
 }

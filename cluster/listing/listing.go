@@ -6,6 +6,8 @@
 //
 //	{tenant, name, id, anchor, metadata, locations: {NAME: true, ...}, founders: {ORIGIN: NAME, ...}, dropped: {ORIGIN: true, ...}}
 //
+// An ORIGIN is the number that a location has as a member of a fabric. The planet is all locations of the installation.
+//
 // The key is the fabric's id. The number is its generation, which grows when a name is
 // reused after the fabric was dropped everywhere. Locations that create one name
 // concurrently therefore write the same document. Each adds itself as a founder, and the

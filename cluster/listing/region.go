@@ -16,7 +16,7 @@ import (
 //	policies: {TOKEN: {v: 1, outside, public}, ...}     a multi-value register: a change removes the values that it has seen
 const policyVersion = 1
 
-// Exposure is what a region lets outsiders have.
+// Exposure says what locations outside a region may read of its rows.
 type Exposure struct {
 	Outside region.Policy
 	Public  []string
@@ -74,7 +74,7 @@ func (l Listing) Expose(e Exposure, token uint64) value.Value {
 	return value.Object().With("policies", policies.With(fmt.Sprintf("%016x", token), policy))
 }
 
-// BindTo extends the patch of a region's listing, so that one creation of the region ends with the parent.
+// BindTo extends the patch of a region's listing, so that this founder's creation of the region counts as dropped once the parent is.
 func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value {
 	words := []string{parent.ID}
 	for _, o := range parent.LiveFounders() {
@@ -96,7 +96,7 @@ func (l *Listing) Inherit(parent Listing) {
 	}
 }
 
-// continues reports whether this is still the fabric with a given id, followed by founders.
+// continues reports whether l is still the fabric that BindTo recorded. binding is that fabric's id, followed by its founders.
 func (l Listing) continues(binding []string) bool {
 	if len(binding) == 0 || binding[0] != l.ID || !l.Lives() {
 		return false

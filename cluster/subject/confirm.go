@@ -30,7 +30,7 @@ func confirmationKey(hash string, by clock.Origin) string {
 	return confirmationPrefix + hash + ":" + by.String()
 }
 
-// confirmedAt returns when an incarnation confirmed the current round, or 0.
+// confirmedAt returns when a member confirmed the current round, or 0.
 func (s *State) confirmedAt(r *record, by clock.Origin) (int64, error) {
 	var c roundConfirmation
 	if _, err := s.read(reserved.Confirmations, confirmationKey(r.hash, by), &c); err != nil || c.Round != r.Round {
@@ -39,8 +39,8 @@ func (s *State) confirmedAt(r *record, by clock.Origin) (int64, error) {
 	return c.AtMs, nil
 }
 
-// confirmations lists the members that have confirmed, and the others. A location that copied a member before its purge is among
-// them, because that member had applied the join before it confirmed.
+// confirmations lists the members that have confirmed, and the others. A new location that copied unpurged data from a member
+// is never overlooked, because that member had applied the join before it confirmed.
 func (s *State) confirmations(r *record) (confirmed []Confirmation, missing []string, err error) {
 	if len(r.Confirmed) > 0 {
 		return r.Confirmed, nil, nil

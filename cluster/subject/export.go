@@ -115,7 +115,7 @@ func (e *export) rename(text string) string {
 	return text
 }
 
-// rewrite renames all strings and member names of a value.
+// rewrite renames all strings and field names of a value.
 func (e *export) rewrite(v value.Value) value.Value {
 	switch v.Kind() {
 	case value.KindString:

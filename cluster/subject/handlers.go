@@ -21,7 +21,7 @@ const (
 // Handler answers a call with a JSON body. Every call can be repeated.
 type Handler func(ctx context.Context, m *Member, body []byte) ([]byte, error)
 
-// Handlers returns the handlers by method. The verbs of package api call the first three.
+// Handlers returns the handlers by method. The API's operations call the first three.
 func Handlers() map[string]Handler {
 	return map[string]Handler{
 		"subject.move":  handler((*Member).Move),

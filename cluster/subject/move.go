@@ -28,7 +28,7 @@ type Document struct {
 	Generation uint32   `json:"generation"`
 	Key        string   `json:"key"`
 	Text       []byte   `json:"text"`
-	Sealed     []string `json:"sealed,omitempty"` // increasing fields
+	Sealed     []string `json:"sealed,omitempty"` // the increase-only fields that are sealed against further change
 }
 
 // Answer is the stable decision of a target.
@@ -93,7 +93,8 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	return r.store(put(activePrefix+r.hash, task{Name: name})), nil
 }
 
-// offer reads all streams and time series of the region, which may take longer than a request has.
+// offer is offerDocuments, but refuses a subject that has messages, points or timers.
+// It reads all streams and time series of the region, which may take longer than a request has.
 func (s *State) offer(name, newName string) (*Offer, error) {
 	from := LinkTo(name)
 	found, err := fabric.Erasure{Subjects: []string{from.Record}}.HasMessagesOrPoints(s.view)

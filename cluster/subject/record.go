@@ -38,7 +38,7 @@ type record struct {
 	Version int    `json:"version"`
 	Writes  int    `json:"writes"` // makes each step change the revision
 	State   string `json:"state"`  // region.Moving, region.Closed, or empty while the subject is open
-	// To is the new name. It is cleared by assignment, because a removed field keeps its value until it is folded.
+	// To is the new name. It is cleared by assignment, because a removed field keeps its value until its merge metadata is discarded.
 	To      string `json:"to"`
 	Next    Link   `json:"next,omitzero"`     // where the subject moved
 	Links   []Link `json:"links,omitempty"`   // where it came from, and where it was refused
@@ -48,7 +48,7 @@ type record struct {
 
 	ClosedMs  int64          `json:"closed,omitempty"`
 	Documents int            `json:"documents,omitempty"` // that the name had when it was erased
-	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the history
+	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the log's retention to pass
 	Notified  bool           `json:"notified,omitempty"`  // the Links know of the erasure, and of Now
 	Removed   bool           `json:"removed,omitempty"`   // documents and name are gone
 	Round     int            `json:"round,omitempty"`     // of purges
@@ -66,9 +66,9 @@ type task struct {
 	Name string `json:"name"`
 }
 
-// State is one state of a region at one member. Its methods change nothing. A nil transaction means that there is nothing to commit.
+// State is a read snapshot of a region at one member. Its methods change nothing. A nil transaction means that there is nothing to commit.
 type State struct {
-	// Stable is what all members have. It is older than the view, which therefore has every write that is concurrent to it.
+	// Stable covers the writes that all members have. It is read before the snapshot (view), which thus has every write concurrent to those.
 	Stable clock.Vector
 
 	core    *fabric.Core

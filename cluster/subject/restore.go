@@ -17,7 +17,7 @@ type Restored struct {
 }
 
 // Erase closes subjects by their hashes and removes their documents, even if they were moving. Their purges are then due, and
-// do not wait for the history.
+// do not wait for the log's retention to pass.
 func (b Restored) Erase(ctx context.Context, hashes []string) error {
 	if err := errors.Join(reserved.Ensure(ctx, b.Fabric, reserved.Subjects), reserved.Ensure(ctx, b.Fabric, reserved.Confirmations)); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err
 	return r.store(put(activePrefix+hash, task{}), put(purgePrefix+hash, struct{}{})), false, nil
 }
 
-// Purged reports whether all members have confirmed the purge of a subject, and whether that lives on in another region.
+// Purged reports whether all members have confirmed the purge of a subject, and whether the subject lives on in another region.
 func (s *State) Purged(hash string) (purged, moved bool, err error) {
 	r, err := s.record(hash)
 	if err != nil {

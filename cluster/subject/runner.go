@@ -73,7 +73,7 @@ func nextPoll(last, most time.Duration) time.Duration { return min(max(last+last
 // drive takes the steps of one record while it is active.
 func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 	for delay := time.Duration(0); ctx.Err() == nil; {
-		slots <- struct{}{} // the holders end with the context
+		slots <- struct{}{} // cannot block for ever: the steps that hold slots end with ctx
 		step, err := inspect(ctx, &r.Member, func(s *State) (Step, error) { return s.Step(hash) })
 		progressed := false
 		if err == nil {
@@ -165,7 +165,7 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 	}
 }
 
-// sweep runs fabric.Erasure.Sweep for the pending erasures that earlier lacks. Its result is the next call's earlier.
+// sweep runs fabric.Erasure.Sweep for the pending erasures that are not swept yet. earlier is the result of the previous call.
 func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string]bool, error) {
 	erased, err := inspect(ctx, &r.Member, (*State).removing)
 	swept := map[string]bool{}

@@ -37,7 +37,7 @@ const (
 	segmentPattern  = "%016x-%012d-%d"
 )
 
-// catalog is what the names of a repository's objects say.
+// catalog is the index of a repository, parsed from the names of its objects.
 type catalog struct {
 	snapshots []snapshotEntry // by serial
 	segments  map[segmentID]segmentEntry

@@ -200,7 +200,7 @@ func (r *recorder) begin() (begun bool) {
 }
 
 // barrier returns nil when all earlier batches are durable and this process still owns the store. Without it a
-// deposed machine would vouch for a time in which its successor wrote.
+// deposed machine would declare the log complete for a time in which its successor wrote.
 func (r *recorder) barrier() error {
 	pending, err := r.DB.Apply(r.DB.NewBatch())
 	if err != nil {
@@ -284,7 +284,7 @@ type position struct {
 	timeMs     int64
 }
 
-// position holds the present state once it is durable. Between generations it gets a generation without a log.
+// position takes a snapshot of the store, and waits until it is durable. Between generations the snapshot gets its own, without a log.
 func (r *recorder) position() (*position, error) {
 	r.applying.Lock()
 	r.mu.Lock()

@@ -1,6 +1,6 @@
 // Package backup keeps encrypted backups of a store in an object store, and restores the state of any time that they cover.
 //
-// A snapshot is a copy of all keys and values in chunks. Chunks are named by their content and end where the keys say, so
+// A snapshot is a copy of all keys and values in chunks. Chunks are named by their content and end at boundaries chosen by key hashes, so
 // snapshots share what has not changed, whichever files the store keeps it in. A generation is an unbroken run of the
 // store's batches, shipped in numbered segments. The state of a time is a snapshot plus the following batches of its generation.
 // After a clean stop, a link lets the next generation begin with the last state of the one before, until it has its own snapshot.
@@ -52,7 +52,7 @@ var (
 
 // Bucket is a folder in an object store. Its calls end by themselves when the store does not answer.
 type Bucket interface {
-	// Put has no further use for the data when it has succeeded.
+	// Put does not retain data after it has succeeded.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get marks the error for a missing object with fs.ErrNotExist.
 	Get(ctx context.Context, name string) ([]byte, error)
@@ -148,7 +148,7 @@ func (r *Repository) read(ctx context.Context, name string) ([]byte, error) {
 	return content, nil
 }
 
-// isUnreadable tells a fault of one object from a failure of the object store.
+// isUnreadable tells damage or a missing key of one object from a failure of the object store.
 func isUnreadable(err error) bool {
 	return errors.Is(err, ErrDamaged) || errors.Is(err, encrypted.ErrKey)
 }

@@ -42,7 +42,7 @@ type Config struct {
 type Shipper struct {
 	cfg          Config
 	recorder     *recorder
-	snapshotTurn chan struct{} // has an element while a snapshot or the retention runs
+	snapshotLock chan struct{} // has an element while a snapshot or the retention runs
 	snapshotDue  chan struct{}
 	queued       chan struct{}
 	coveredMs    atomic.Int64 // the newest time that can be restored; at first, the start of the gap
@@ -67,7 +67,7 @@ func (s sealedSegment) size() int64 { return int64(len(s.data) + len(s.name) + 6
 
 // NewShipper returns a shipper that records nothing until Resume or Run is called.
 func NewShipper(cfg Config) *Shipper {
-	s := &Shipper{cfg: cfg, snapshotTurn: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), queued: make(chan struct{}, 1)}
+	s := &Shipper{cfg: cfg, snapshotLock: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), queued: make(chan struct{}, 1)}
 	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, limit: cfg.BufferBytes, due: make(chan struct{}, 1), bypassed: cfg.Repository == nil}
 	s.recorder.buffers.New = func() any { return new([]byte) }
 	nowMs := cfg.Env.Clock.WallMs()
@@ -237,15 +237,15 @@ func (s *Shipper) snapshotLoop(ctx context.Context) {
 // Exclusive runs work while no snapshot is being read.
 func (s *Shipper) Exclusive(ctx context.Context, work func() error) error {
 	select {
-	case s.snapshotTurn <- struct{}{}: // a free turn wins over an ended context
+	case s.snapshotLock <- struct{}{}: // a free lock wins over an ended context
 	default:
 		select {
-		case s.snapshotTurn <- struct{}{}:
+		case s.snapshotLock <- struct{}{}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	defer func() { <-s.snapshotTurn }()
+	defer func() { <-s.snapshotLock }()
 	return work()
 }
 

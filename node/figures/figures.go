@@ -1,4 +1,4 @@
-// Package figures records the history of one location's metrics for charts: the last hour in
+// Package figures records the history of one location's metrics ("figures") for charts: the last hour in
 // steps of ten seconds, the last day in steps of two minutes, and the last month in steps of
 // an hour.
 //

@@ -47,7 +47,7 @@ func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)
 	}))
 	mux.HandleFunc(copyPath, func(w http.ResponseWriter, _ *http.Request) {
 		if err := s.load().stores.sendCopy(copyWriter{w, cfg.Env.Clock}); err != nil {
-			cfg.Log.Warn("the copy for another machine has failed", "error", err) // which misses the last frame
+			cfg.Log.Warn("the copy for another machine has failed", "error", err) // the receiver notices, because the last frame is missing
 		}
 	})
 	return mux

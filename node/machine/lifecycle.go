@@ -86,7 +86,8 @@ func (l *lifecycle) replaceDamaged(ctx context.Context, damage error) error {
 	return nil
 }
 
-// findHealthyCopy needs a leader to replace the log, because the machine then joins as a new member. Any member can replace the data.
+// findHealthyCopy returns nil if another machine can replace the damaged store. Replacing the log needs a leader, because this
+// machine then joins as a new member. Any member can replace the data.
 func (l *lifecycle) findHealthyCopy(ctx context.Context, addresses []string, ofLog bool) error {
 	for _, p := range l.peers.all() {
 		if !ofLog && p.poll(ctx).follows() {

@@ -1,9 +1,9 @@
 // Package machine runs one machine of a location that has several.
 //
-// Every machine has the whole store of the location (package replicated). The leader of the shared log is the owner: it
+// Every machine has the whole store of the location (package replicated). The leader of their shared Raft log is the owner: it
 // runs the Location, exactly as a single machine does, and to other locations a takeover looks like a restart. The other
 // machines answer simple reads, run the fabrics that the owner delegates to them, and pass the rest on. They hold requests
-// while there is no owner.
+// while there is no owner. A member is a machine of the Raft group, and a view is an immutable snapshot of this machine's state.
 //
 //	state.go       what the parts of a machine share
 //	link.go        connections between machines
@@ -14,11 +14,11 @@
 //	lifecycle.go   following the log, and recovery from failures
 //	owning.go      running the location, and handing it over
 //	following.go   running the services of a follower
-//	upkeep.go      the regular work beside the log
+//	upkeep.go      periodic checks, and trimming the log
 //	membership.go  adding, promoting, draining and removing
-//	clients.go     the way of a client's request to a gateway
+//	clients.go     routing a client's request to a gateway
 //	forward.go     passing a request on to another machine
-//	meshnet.go     the way of other locations to the owner
+//	meshnet.go     routing connections of other locations to the owner
 package machine
 
 import (
@@ -84,9 +84,9 @@ type Host interface {
 	OpenLog(folder string, failed func(error)) (*pebble.DB, error)
 	// IsStoreFile reports whether a file of the data folder belongs to the store, or needs its keys.
 	IsStoreFile(name string) bool
-	// PurgeFiles removes the subjects of a request from the files beside the store.
+	// PurgeFiles removes the data of the request's erased persons from the files beside the store.
 	PurgeFiles(*pebble.DB, PurgeRequest) error
-	// Maintain does the upkeep that every copy of the store needs, until the context ends.
+	// Maintain does the background maintenance that every copy of the store needs, until the context ends.
 	Maintain(ctx context.Context, store *pebble.DB)
 	// StartLocation returns when the location serves.
 	StartLocation(context.Context, Ownership) (Location, error)
@@ -98,7 +98,7 @@ type Host interface {
 	Restartable(error) bool
 }
 
-// Ownership is what a location runs on.
+// Ownership holds the resources with which the owner runs the location.
 type Ownership struct {
 	Machine *Machine
 	Store   *replicated.Owner

@@ -230,7 +230,7 @@ func (ms *Membership) Add(ctx context.Context, machine string) error {
 	return ms.admit(ctx, joinRequest{r.Self, r.Group})
 }
 
-// Drain makes a machine give up the location and report that it is not ready, until its restart or Add. The handover follows the return.
+// Drain makes a machine give up the location and report that it is not ready, until its restart or Add. It does not wait for the handover.
 func (ms *Membership) Drain(ctx context.Context, name string) error {
 	return ms.changeMember(ctx, name, func(_ *replicated.Replica, m replicated.Member, others []*report) error {
 		if !slices.ContainsFunc(others, func(r *report) bool { return r != nil && r.Unfit == "" }) {

@@ -17,7 +17,7 @@ func (l *lifecycle) own(ctx context.Context, replica *replicated.Replica) error 
 	if l.handOver(ctx, replica) {
 		return nil
 	}
-	if v := l.state.load(); v.badClock { // its stamps would be wrong for good, and documents would expire early
+	if v := l.state.load(); v.badClock { // its commit timestamps would be wrong for good, and documents would expire early
 		l.cfg.Log.Error("this machine cannot own the location: set its clock, and restart it")
 		l.state.pause(ctx, v, pollInterval)
 		return nil

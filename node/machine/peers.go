@@ -161,7 +161,7 @@ func (ps *peers) compareClock(wallMs int64) {
 	}
 }
 
-// clockChecked reports whether the wall clock shows what that of the last owner would.
+// clockChecked reports whether the wall clock here agrees with a recent reading of the last owner's, plus the time since.
 func (ps *peers) clockChecked() bool {
 	check, clock := ps.clockCheck.Load(), ps.cfg.Env.Clock
 	if check == nil {

@@ -18,7 +18,7 @@ type view struct {
 	activity string              // what a machine without a replica does or lacks
 	copying  bool
 
-	owning   bool // from before the claim until after the handover
+	owning   bool // from before Replica.Claim until after the handover
 	owner    *replicated.Owner
 	location Location   // nil unless it serves here
 	mesh     *connQueue // the location's listener for other locations

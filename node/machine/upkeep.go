@@ -16,7 +16,7 @@ const (
 	maxRetainedBytes = 4 << 30
 )
 
-// upkeep is the regular work beside a replica.
+// upkeep is the periodic maintenance of a replica: it tracks membership, promotes learners, checks the disk and trims the log.
 type upkeep struct {
 	cfg     *Config
 	state   *state
@@ -78,7 +78,7 @@ func (u *upkeep) checkDamaged() error {
 	return err
 }
 
-// checkDisk returns the capacity of the disk.
+// checkDisk updates view.lowDisk, and returns the capacity of the disk.
 func (u *upkeep) checkDisk() int64 {
 	usage, err := u.cfg.FS.GetDiskUsage(u.cfg.Data)
 	if err != nil {

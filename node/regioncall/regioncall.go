@@ -1,7 +1,7 @@
 // Package regioncall encodes the calls to a region that travel between locations, and between the machines of one.
 //
-// A message is one line of JSON, followed by the body as it is. Readers ignore members that they do not know. An error of the
-// catalogue arrives with all its details, but without its cause.
+// A message is one line of JSON, followed by the body as it is. Readers ignore unknown JSON fields. An errcode.Error
+// arrives with all its details, but without its cause.
 package regioncall
 
 import (
@@ -37,7 +37,7 @@ type reply struct {
 	Failure  *failure `json:",omitempty"`
 }
 
-// failure replaces the members of an error that have no JSON encoding.
+// failure replaces the fields of an error that have no JSON encoding.
 type failure struct {
 	errcode.Error
 	Present, Function json.RawMessage

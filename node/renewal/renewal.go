@@ -63,11 +63,11 @@ type Source struct {
 // activeCertificate is a certificate in use.
 type activeCertificate struct {
 	Source
-	files   [][]byte // the contents that were installed
-	expires time.Time
-	fault   string // why newer files were rejected
-	logged  bool   // fault has been logged
-	warned  string // the last expiry warning
+	files     [][]byte // the contents that were installed
+	expires   time.Time
+	rejection string // why newer files were rejected
+	logged    bool   // rejection has been logged
+	warned    string // the last expiry warning
 }
 
 // Keep installs a certificate, and Run reinstalls it whenever its files change.
@@ -175,7 +175,7 @@ func (k *Keeper) certificates() []*activeCertificate {
 func (k *Keeper) renew(c *activeCertificate, files [][]byte, err error) {
 	if err == nil {
 		if slices.EqualFunc(files, c.files, slices.Equal) {
-			c.fault, c.logged = "", false
+			c.rejection, c.logged = "", false
 			return
 		}
 		if err = k.valid(files[0]); err == nil {
@@ -184,10 +184,10 @@ func (k *Keeper) renew(c *activeCertificate, files [][]byte, err error) {
 	}
 	switch {
 	case err == nil:
-		c.fault, c.logged, c.warned = "", false, ""
+		c.rejection, c.logged, c.warned = "", false, ""
 		k.cfg.Log.Info("a new certificate is in use", "for", c.Of, "key", c.Key, "ends", c.expires.UTC())
-	case err.Error() != c.fault:
-		c.fault, c.logged = err.Error(), false
+	case err.Error() != c.rejection:
+		c.rejection, c.logged = err.Error(), false
 	case !c.logged:
 		c.logged = true
 		k.cfg.Log.Warn("a new certificate was not taken, the old one stays in use", "for", c.Of, "key", c.Key, "error", err)

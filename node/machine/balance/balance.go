@@ -14,7 +14,7 @@ type Machine struct {
 	Fabrics []Fabric
 }
 
-// Fabric is one that runs on a machine.
+// Fabric is the load that one fabric puts on its machine.
 type Fabric struct {
 	ID      string
 	Weight  float64 // its work; only the ratio to the other fabrics of the machine counts

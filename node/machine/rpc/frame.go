@@ -52,7 +52,7 @@ func appendFrame(out []byte, h header, name string, body []byte) (frames, rest [
 	return append(append(out, name...), body...), rest
 }
 
-// message has arrived whole. Its receiver joins the chunks, because that would hold up the reader.
+// message is a completely received message. Its consumer joins the chunks, so that the copying does not delay the read loop.
 type message struct {
 	header
 	earlier [][]byte
