@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/region"
@@ -30,7 +31,12 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := c.parseCopies(e.Durability); err != nil {
 		return fn, err
 	}
-	return fn, r.admitPublic(ctx, &fn)
+	// The function's limits come first, so that a refusal costs the tenant nothing.
+	key := ratelimit.Key{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Name: fn.Name, Function: true}
+	if r.permit, err = s.SubjectLimits.limiter.Admit(key, ratelimit.Limits(fn.Limits), ratelimit.Request|ratelimit.Stream); err != nil {
+		return fn, callerLimitError("function", fn.Name, err)
+	}
+	return fn, r.admitTenant(ctx)
 }
 
 // findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
-	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
@@ -132,15 +131,6 @@ func (r *Request) checkReserve() error {
 			"Try again after the time in `Retry-After`, or ask the operator of the planet for a higher limit.")
 	}
 	return nil
-}
-
-// admitPublic admits a request to a public function under the function's limits, and then under the tenant's.
-func (r *Request) admitPublic(ctx context.Context, fn *function.Function) (err error) {
-	key := ratelimit.Key{Tenant: r.Call.Tenant, Fabric: parentName(r.Call.FabricName), Name: fn.Name, Function: true}
-	if r.permit, err = r.service.SubjectLimits.limiter.Admit(key, ratelimit.Limits(fn.Limits), ratelimit.Request|ratelimit.Stream); err != nil {
-		return callerLimitError("function", fn.Name, err)
-	}
-	return r.admitTenant(ctx)
 }
 
 // CheckQueryTime fails if the end user of a long-lived request is far beyond its query time.
