@@ -134,10 +134,10 @@ func (q *request) startJob() error {
 	if q.server.alone(&q.path, q.hr.Method) || q.transaction() != "" {
 		return api.Fail(api.BadParameter, "%s: feeds, batches, jobs and requests of a transaction do not run in the background", asyncHeader)
 	}
-	body, err := q.read()
-	if err != nil {
+	if _, err := q.read(); err != nil {
 		return err
 	}
+	body := q.body // unconverted, because it may be binary
 	s := q.server
 	rights, err := s.service.Entitled(&q.call, q.path.fabric)
 	if err != nil {

@@ -1,10 +1,12 @@
 package http
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
 	"math"
+	"mime"
 	"net/http"
 	"slices"
 	"strconv"
@@ -164,7 +166,7 @@ func (q *request) dropStream() error {
 	return q.ok(http.StatusAccepted)
 }
 
-// publishMessage answers POST /streams/S/publish: the body is the message, regardless of its Content-Type.
+// publishMessage answers POST /streams/S/publish: the body is the message. Only JSON and declared text are converted to UTF-8.
 func (q *request) publishMessage() error {
 	body, err := q.read()
 	if err != nil {
@@ -173,6 +175,8 @@ func (q *request) publishMessage() error {
 	m := api.StreamMessage{Key: q.query.get("key"), Payload: body}
 	if _, err := value.Parse(body, value.DefaultLimits); err == nil {
 		m.JSON = true
+	} else if !bytes.Equal(body, q.body) && !declaresText(q.header("Content-Type")) {
+		m.Payload = q.body // binary data that begins like a byte order mark
 	}
 	ids, err := api.StreamsOf(q.server.service).Publish(q.ctx, &q.call, q.path.at(1), []api.StreamMessage{m})
 	if err != nil {
@@ -182,6 +186,12 @@ func (q *request) publishMessage() error {
 		return q.result(http.StatusAccepted, value.Null())
 	}
 	return q.result(http.StatusAccepted, value.String(ids[0]))
+}
+
+// declaresText reports whether a Content-Type is text/* or names a Unicode charset.
+func declaresText(contentType string) bool {
+	mediaType, parameters, _ := mime.ParseMediaType(contentType)
+	return strings.HasPrefix(mediaType, "text/") || strings.HasPrefix(strings.ToLower(parameters["charset"]), "utf")
 }
 
 func (q *request) publishMessages() error {

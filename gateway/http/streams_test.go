@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/coder/websocket"
 
@@ -351,4 +352,27 @@ func TestSocketsMakeStreamsOfPublishedClients(t *testing.T) {
 	if _, res, err := websocket.Dial(t.Context(), plain, nil); err == nil || res.StatusCode != http.StatusNotFound {
 		t.Errorf("a name without c8globals. makes no stream: %v", err)
 	}
+}
+
+func TestPublishConvertsOnlyText(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(202, "POST", base+"/streams/s", "")
+		for _, c := range []struct{ contentType, body, want string }{
+			{"application/octet-stream", "\xff\xfe\x00\xd8", `"payload":"//4A2A=="`},
+			{"application/json", "\xfe\xff\x01", `"payload":"/v8B"`},
+			{"", "\xef\xbb\xbf\x00", `"payload":"77u/AA=="`},
+			{"", "\xff\xfe7\x00", `"value":7`},
+			{"Text/Plain", "\xff\xfea\x00", `"payload":"YQ=="`},
+			{"application/yaml; charset=utf-8", "\ufeffa", `"payload":"YQ=="`},
+		} {
+			for _, async := range []string{"", "true"} {
+				last := field(t, w.good(200, "GET", base+"/streams/s/messages?after=latest", ""), "next").Str()
+				w.quiet("POST", base+"/streams/s/publish", c.body, "Content-Type", c.contentType, asyncHeader, async)
+				synctest.Wait()
+				wantText(t, w.good(200, "GET", base+"/streams/s/messages?after="+last, ""), c.want)
+			}
+		}
+	})
 }
