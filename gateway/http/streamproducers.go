@@ -50,13 +50,16 @@ func (q *request) publishBySocket() error {
 		return nil
 	}
 	defer r.close()
+	returned := make(chan struct{})
+	// r.close waits for the reader, which a full queue may block.
+	defer close(returned)
 	maxBytes := int64(q.server.service.Limits().Streams.MessageBytes)*2 + 64<<10 // leaves room for base64 and the other members
 	f.ctx, _ = r.readFrames(f.ctx, maxBytes, func(text []byte) error {
 		select {
 		case frames <- parseProducerFrame(text):
 			return nil
-		case <-f.hr.Context().Done():
-			return f.hr.Context().Err()
+		case <-returned:
+			return context.Canceled
 		}
 	})
 	for {

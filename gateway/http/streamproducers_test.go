@@ -1,0 +1,52 @@
+package http
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+)
+
+func TestProducerEndsWithAFullQueue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(202, "POST", base+"/streams/s", "")
+		writer := w.caller("writer", `{"fabric":["read","write"]}`)
+		listener, ended := &piped{conns: make(chan net.Conn), closed: make(chan struct{})}, make(chan struct{})
+		defer listener.Close()
+		go func() {
+			_ = http.Serve(listener, http.HandlerFunc(func(rw http.ResponseWriter, hr *http.Request) {
+				w.server.ServeHTTP(rw, hr.WithContext(t.Context()))
+				close(ended)
+			}))
+		}()
+		transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return listener.dial(), nil }}
+		socket, _, err := websocket.Dial(t.Context(), "ws://localhost/_ws/ws/v2/producer/persistent/demo/c8global._system/s",
+			&websocket.DialOptions{HTTPClient: &http.Client{Transport: transport}, HTTPHeader: http.Header{writer[0]: {writer[1]}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			for err := error(nil); err == nil; {
+				err = socket.Write(t.Context(), websocket.MessageText, []byte(`{"payload":"YQ=="}`))
+			}
+		}()
+		time.Sleep(time.Second) // the answers stay unread, so the queue fills
+		w.good(202, "DELETE", base+"/user/writer", "")
+		synctest.Wait()
+		for err == nil {
+			_, _, err = socket.Read(t.Context())
+		}
+		_ = socket.CloseNow()
+		select {
+		case <-ended:
+		case <-time.After(time.Minute):
+			t.Error("the handler outlives its connection")
+		}
+	})
+}
