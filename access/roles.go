@@ -31,7 +31,8 @@ func BuiltIn(role string) bool { return role == RoleRead || role == RoleWrite ||
 
 // builtIn returns the rules of a built-in role.
 func builtIn(role string) value.Value {
-	return value.Object(field("fabric", value.Array(value.String(role))))
+	rules, _ := policy.Builtin(role)
+	return rules.Value()
 }
 
 // maxRoleNameBytes lets a role's name fit into a key after the tenant and the fabric.

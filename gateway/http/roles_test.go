@@ -201,3 +201,11 @@ func TestChangedRightsEndWhatIsOpen(t *testing.T) {
 		t.Errorf("the feed ends with %v: %.300s", err, text[max(0, len(text)-300):])
 	}
 }
+
+func TestCopyOfTheWriteRoleCanRead(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", base+"/streams/s", "")
+	shown := field(t, w.good(200, "GET", base+"/role/write", ""), "fabric")
+	w.good(200, "GET", base+"/streams/s/messages", "", w.caller("copy", `{"fabric":`+shown.String()+`}`)...)
+}
