@@ -29,10 +29,24 @@ func mayRequest(c *Call, stream string) error {
 		return nil
 	}
 	fn, err := function.Find(context.Background(), c.Fabric, name)
-	if err == nil && len(fn.Secrets) > 0 {
+	if err != nil {
+		return checkFunctionLookup(name, stream, err)
+	}
+	if len(fn.Secrets) > 0 {
 		return Fail(Forbidden, "the function %s sends its requests with secrets: to publish one takes the right to admin the fabric %s", quote(name), quote(c.FabricName))
 	}
-	return nil // without the function nothing is sent
+	return nil
+}
+
+// checkFunctionLookup refuses a publish after a failed lookup of the stream's function, unless the function does not exist.
+func checkFunctionLookup(name, stream string, err error) error {
+	switch {
+	case errors.Is(err, function.ErrNotFound):
+		return nil
+	case errors.Is(err, function.ErrVersion):
+		return Fail(Forbidden, "cannot check the right to publish to %s: the active version of the function %s is missing; deploy it again", quote(stream), quote(name))
+	}
+	return AsError(err)
 }
 
 // checkTriggerForm refuses a message that a function would mistake for a timer
@@ -45,7 +59,10 @@ func checkTriggerForm(c *Call, stream string, m *StreamMessage) error {
 	reserved := strings.HasSuffix(stream, trigger.TimersSuffix) && function.IsTimerID(m.Key, m.EventTime) // the function may not have reached this location yet
 	if name, ok := strings.CutSuffix(stream, trigger.ScheduleSuffix); ok {
 		fn, err := function.Find(context.Background(), c.Fabric, name)
-		reserved = err == nil && fn.Schedule != ""
+		if err != nil {
+			return checkFunctionLookup(name, stream, err)
+		}
+		reserved = fn.Schedule != ""
 	}
 	if !reserved {
 		return nil

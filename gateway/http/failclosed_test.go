@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/value"
@@ -228,5 +229,24 @@ func TestHiddenSavedQueriesLeaveErrorsWhole(t *testing.T) {
 	got := w.quiet("POST", base+"/document/c", `{"_key":"second","mail":"a"}`, w.ticketWith(`{"roles":["r"]}`)...)
 	if got.Code != 409 || got.Body.String() != want.Body.String() {
 		t.Errorf("got %s, root gets %s", got.Body, want.Body)
+	}
+}
+
+func TestUnreadableFunctionKeepsItsStreamsClosed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	writer := w.caller("writer", `{"fabric":["read","write"]}`)
+	w.deploy("f", `export default () => 1`)
+	// A rollback that is concurrent with pruning leaves the active version missing.
+	write := fabric.NewWrite(fabric.Upsert, function.Collection, "f", value.Lazy(`{"use":"pruned 1 1"}`))
+	if _, err := w.fabrics["demo/_system"].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+		t.Fatal(err)
+	}
+	const message = `[{"value":1,"eventTime":5}]`
+	for stream, status := range map[string]int{"f-requests": 403, "f-schedule": 403, "none-requests": 202, "none-schedule": 202} {
+		path := base + "/streams/" + stream
+		w.good(202, "POST", path, "")
+		w.good(202, "POST", path+"/messages", message)
+		w.expectStatus(status, [][3]string{{"POST", path + "/messages", message}}, writer...)
 	}
 }
