@@ -61,7 +61,8 @@
 //   - Two locations may give one e-mail address at the same time. Then a login
 //     by address means the first of the two by tenant and name, until one of
 //     them changes.
-//   - Two locations may make a tenant of one name at the same time. It is one tenant in the end, with what the later of them
+//   - While a location runs a version without strong documents, tenant names are not reserved, so two locations may create
+//     a tenant of one name at the same time. It is one tenant in the end, with what the later of them
 //     said; the password that the other one took is worth nothing.
 //   - Versions without roles pass them over: until every location is upgraded, who has roles may do everything at the others.
 //
