@@ -118,6 +118,10 @@ func (d *referenceDeclaration) stampNew(promises *schema.Promises) error {
 		if x, taken := d.coll.IndexNamed(schema.ReferenceIndex(r.Field)); taken && !x.Reference {
 			return d.refuse("the index %s has the name that the index of the reference %s gets: drop it first", x.Name, r.Field)
 		}
+		if at := slices.IndexFunc(promises.Reference, r.Clashes); at >= 0 {
+			return d.refuse("invariants.reference: %s and %s both need an index named %s: rename one of the fields, or declare only one of the references",
+				r.Field, promises.Reference[at].Field, schema.ReferenceIndex(r.Field))
+		}
 		if d.write.Op == Insert {
 			continue // a new collection has no earlier references
 		}

@@ -178,3 +178,21 @@ func TestBrokenReferencesAreListed(t *testing.T) {
 		t.Errorf("the same again: %v", err)
 	}
 }
+
+func TestReferencesDoNotShareAnIndex(t *testing.T) {
+	t.Parallel()
+	r := shop(t, 1, "a.b->customers")[0]
+	r.must(put(t, "customers", "1", `{}`), put(t, "orders", "x", `{"a_b":"1"}`))
+	for name, change := range map[string]fabric.SchemaChange{
+		"created": collectionOf("visits", "a.b->customers", "a_b->customers"),
+		"quoted":  collectionOf("calls", "a.b->customers", "`a.b`->customers"),
+		"added":   fabric.SetProperties("orders", fabric.Properties{Extra: declaring("a.b->customers", "a_b->customers")}),
+	} {
+		if err := r.schema(change); fabric.CodeOf(err) != fabric.BadArgument || !strings.Contains(err.Error(), "reference_a_b") {
+			t.Errorf("%s: %v, want a refusal that names the index", name, err)
+		}
+	}
+	// One reference may replace the other, which rebuilds the index.
+	r.mustSchema(fabric.SetProperties("orders", fabric.Properties{Extra: declaring("a_b->customers")}))
+	r.refused(fabric.StillReferenced, "orders.a_b", remove("customers", "1"))
+}

@@ -74,6 +74,13 @@ func ReferenceIndex(field string) string {
 	return "reference_" + strings.NewReplacer("`", "", ".", "_").Replace(field)
 }
 
+// Clashes reports whether two references are on different fields whose indexes get the same name, such as a.b and a_b.
+func (r Reference) Clashes(other Reference) bool {
+	path, _ := fieldOf(r.Field) // parseReferences has validated both fields
+	otherPath, _ := fieldOf(other.Field)
+	return ReferenceIndex(r.Field) == ReferenceIndex(other.Field) && !path.Equal(otherPath)
+}
+
 // addReferenceIndexes adds the indexes that the declared references need.
 func (c *Collection) addReferenceIndexes(numbers Numbers) {
 	for _, r := range c.Promises.Reference {
