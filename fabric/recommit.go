@@ -225,6 +225,9 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 	if p.outcome, p.done, err = old.alreadyCommitted(v); p.done || err != nil {
 		return p, err
 	}
+	if p.refusal = old.checkNames(v.state.schema); p.refusal != "" {
+		return p, nil
+	}
 	if p.writes, p.refusal, err = old.checkReads(v); p.refusal != "" || err != nil {
 		return p, err
 	}
@@ -259,11 +262,12 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 			return p, nil
 		}
 		if ch.Kind == codec.Messages {
-			if coll, ok := v.Collection(ch.Collection); !ok || coll.Generation != ch.Generation {
+			coll, ok := v.state.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
+			if !ok {
 				p.refusal = fmt.Sprintf("the stream %s that it published to does not exist", ch.Collection)
 				return p, nil
 			}
-			p.batches = append(p.batches, MessagesWrite{Stream: ch.Collection, Batch: ch.Data, Stored: true})
+			p.batches = append(p.batches, MessagesWrite{Stream: coll.Name, Batch: ch.Data, Stored: true})
 			continue
 		}
 		w, err := pointWrites(r.Fabric, v, ch)
@@ -274,6 +278,31 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 		p.writes = append(p.writes, w...)
 	}
 	return p, nil
+}
+
+// checkNames returns a refusal if a collection that the transaction used is hidden by another one of the same name, or "". A commit
+// addresses collections by name, so it would use the other one.
+func (t *unsentTransaction) checkNames(s *schema.Schema) string {
+	var used []schema.Identity
+	for _, d := range t.docs {
+		used = append(used, schema.Identity{Name: d.collection, Generation: d.generation})
+	}
+	for i := range t.other {
+		used = append(used, schema.Identity{Name: t.other[i].Collection, Generation: t.other[i].Generation})
+	}
+	for _, r := range t.reads {
+		used = append(used, schema.Identity{Name: r.collection, Generation: r.generation})
+	}
+	for _, id := range used {
+		coll, ok := s.Identified(id)
+		if !ok {
+			continue // plan refuses a missing collection
+		}
+		if named, ok := s.Collection(coll.Name); ok && named.Identity() != id {
+			return "the collection " + coll.Name + " that it used is hidden here by another one of that name: repeat it at a location where it is not hidden"
+		}
+	}
+	return ""
 }
 
 // alreadyCommitted reports whether the transaction, or the client request behind it, has been committed since.

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/series"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -272,5 +273,43 @@ func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 	_, other, err := v.Get("c", "other")
 	if messages != 0 || result || !other || err != nil || w.lost() != "" {
 		t.Errorf("%d messages, the result is there: %v, the other document: %v, %v; lost %q", messages, result, other, err, w.lost())
+	}
+}
+
+func TestUnsentWritesFollowAMovedCollection(t *testing.T) {
+	t.Parallel()
+	w := newEnded(t)
+	w.again.Own = func(string) bool { return false }
+	after := w.old.Seen().At(2)
+	commit(t, w.old, w.writes(`insert a {"x":1}`)...)
+	commit(t, w.old, w.writes(`insert b {"x":1}`)...)
+	commit(t, w.home, w.writes(`insert b {"x":2}`)...)
+	if _, err := w.home.MoveCollections(t.Context(), func(_ *fabric.View, c *fabric.Collection) (bool, error) { return c.Name == "c", nil }); err != nil {
+		t.Fatal(err)
+	}
+	create(t, w.home, "c", nil)
+	w.redo(after)
+	if moved, other := text(t, w.home, "_moved_c", "a"), text(t, w.home, "c", "a"); moved != `{"x":1}` || other != "" {
+		t.Errorf("the moved collection has %q, the one that took its name %q", moved, other)
+	}
+	if records, _, err := w.home.Conflicts(t.Context(), "", "", 10); err != nil || len(records) != 1 || records[0].Collection != "_moved_c" {
+		t.Errorf("conflicts %+v, %v, want one of the moved collection", records, err)
+	}
+}
+
+func TestUnsentWritesStayOutOfALocalCollection(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string]string{"c": `insert a {"x":1}`, "points": `point {"of":"x","at":1000,"v":1}`} {
+		w := newEnded(t)
+		after := w.old.Seen().At(2)
+		commit(t, w.old, w.writes(write)...)
+		// The move gives both collections one name, as a concurrent creation at another location would.
+		spec := fabric.CollectionSpec{Name: "here", Type: fabric.DocumentCollection, Local: true, Extra: map[string]string{schema.ExtraMovedTo: name}}
+		if err := w.home.SchemaUpdate(t.Context(), fabric.CreateCollection(spec, nil)); err != nil {
+			t.Fatal(err)
+		}
+		if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitRefused}) || w.lost() == "" {
+			t.Errorf("%s: outcomes %v, conflicts %q, want a refusal", name, fates, w.lost())
+		}
 	}
 }

@@ -72,7 +72,7 @@ func (d *documentReplay) refusal(untouched bool) string {
 	if d.failed != nil {
 		return d.failed.Error()
 	}
-	name := d.documentID.collection + "/" + d.key
+	name := d.collection.Name + "/" + d.key
 	exists := d.rev != ""
 	for i := range d.ops {
 		op := &d.ops[i]
@@ -115,7 +115,7 @@ func (d *documentReplay) at(doc value.Value, exists bool, path value.Path) (valu
 
 // write returns the write that gives the document its state after the transaction, or none if it already has that state.
 func (d *documentReplay) write() ([]Write, error) {
-	w := NewWrite(Replace, d.documentID.collection, d.key, d.next)
+	w := NewWrite(Replace, d.collection.Name, d.key, d.next)
 	w.IfRev = d.rev
 	switch {
 	case d.rev == "" && !d.exists:
@@ -130,7 +130,7 @@ func (d *documentReplay) write() ([]Write, error) {
 				break
 			}
 			if violation, err := d.collection.Validator.Check(value.Null(), false, d.next); err != nil || violation != "" {
-				return nil, failure(SchemaViolated, "%s", violation).in(d.documentID.collection, d.key).from(err)
+				return nil, failure(SchemaViolated, "%s", violation).in(d.collection.Name, d.key).from(err)
 			}
 		}
 	}
@@ -180,7 +180,7 @@ func (r *Recommit) conflicts(old *unsentTransaction) (out []ConflictRecord, err 
 			if slices.ContainsFunc(d.ops[:i], func(op crdt.Op) bool { return path.HasPrefix(op.Path) }) {
 				continue // the record of the earlier operation covers it
 			}
-			c := ConflictRecord{Collection: t.collection, Key: t.key, Path: path.String()}
+			c := ConflictRecord{Collection: v.state.schema.NameOf(t.collection, t.generation), Key: t.key, Path: path.String()}
 			c.Kept.Stamp, c.Lost.Stamp = d.touched, old.stamp
 			c.Kept.Value, c.Kept.Present = d.at(d.current, d.rev != "", path)
 			if c.Lost.Value, c.Lost.Present = d.at(d.next, d.exists, path); d.collection == nil || d.failed != nil || !d.exists {
@@ -190,7 +190,7 @@ func (r *Recommit) conflicts(old *unsentTransaction) (out []ConflictRecord, err 
 		}
 	}
 	for i := range old.other {
-		c := ConflictRecord{Collection: old.other[i].Collection}
+		c := ConflictRecord{Collection: v.state.schema.NameOf(old.other[i].Collection, old.other[i].Generation)}
 		var payload []byte
 		switch c.Lost.Stamp = old.stamp; old.other[i].Kind {
 		case codec.Points:
