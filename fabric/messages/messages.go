@@ -311,7 +311,8 @@ func (l Log) NumberOf(r kv.Reader, stamp clock.Stamp) (number uint64, found bool
 	return binary.BigEndian.Uint64(data), true, nil
 }
 
-// LastAtOrBefore finds the last remaining message at or before a position.
+// LastAtOrBefore finds the last remaining message at or before a position. The empty record that an erasure leaves counts as its
+// first message, after whose id a reader can still resume.
 func (l Log) LastAtOrBefore(r kv.Reader, at Position) (stamp clock.Stamp, index uint32, found bool, err error) {
 	it, err := r.Scan(l.numbered(0), append(l.part(at), 0))
 	if err != nil {
@@ -322,7 +323,7 @@ func (l Log) LastAtOrBefore(r kv.Reader, at Position) (stamp clock.Stamp, index 
 		return stamp, 0, false, it.Err()
 	}
 	b, err := read(it)
-	if index = b.End() - 1; b.Number == at.Number {
+	if index = max(b.End(), b.First+1) - 1; b.Number == at.Number {
 		index = min(index, at.Index)
 	}
 	return b.Stamp, index, err == nil, err
