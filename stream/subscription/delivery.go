@@ -298,10 +298,11 @@ func (m *Machine) finish(it *item) {
 	}
 }
 
-// Fail is a negative acknowledgement: the message is delivered again, after this delay at least.
+// Fail is a negative acknowledgement: the message is delivered again, after this delay at least. Next returns a dead message
+// again once the failure is stored, even if it was loaded with its attempts used up and no consumer has received it since.
 func (m *Machine) Fail(id ID, delay time.Duration) error {
 	number, ok := m.find(id)
-	if !ok && m.lastOffered.Less(id) || ok && !m.at(number).delivered {
+	if !ok && m.lastOffered.Less(id) || ok && !m.at(number).delivered && m.at(number).state != deadLettering {
 		return ErrUndelivered
 	}
 	if ok && (m.at(number).state == sent || m.at(number).state == deadLettering) {

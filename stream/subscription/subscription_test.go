@@ -531,3 +531,21 @@ func BenchmarkShared(b *testing.B) {
 		}
 	}
 }
+
+func TestDeadLetteringOfALoadedMessageIsRetried(t *testing.T) {
+	t.Parallel()
+	m, id := New(Config{Attempts: 2, Window: 4}, Position{}), ID{Number: 1}
+	m.Offer([]Message{{ID: id, Failed: 2}})
+	for attempt := range 3 {
+		if d, ok := m.Next(); !ok || !d.Dead || d.ID != id {
+			t.Fatalf("attempt %d: %+v, %v, want the dead message", attempt, d, ok)
+		}
+		if err := m.Fail(id, time.Second); err != nil {
+			t.Errorf("attempt %d: %v", attempt, err)
+		}
+		m.Stored(m.Change())
+	}
+	if err := m.Done(id); err != nil || m.HasExhausted() {
+		t.Errorf("the message is not done: %v", err)
+	}
+}
