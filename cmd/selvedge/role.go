@@ -53,14 +53,20 @@ func (w *roleFlags) role() (client.Role, error) {
 		}
 		r.Fields[collection] = client.RoleFields{Hide: append(r.Fields[collection].Hide, field)}
 	}
+	conditions := map[string][]string{}
 	for _, text := range w.rows {
 		collection, condition, ok := strings.Cut(text, "=")
 		if !ok || collection == "" || condition == "" {
 			return r, usagef("--rows %s: want COLLECTION=CONDITION, as in 'orders=d.owner == @user'", text)
 		}
+		conditions[collection] = append(conditions[collection], condition)
+		if all := conditions[collection]; len(all) > 1 {
+			condition = "(" + strings.Join(all, ") AND (") + ")"
+		}
 		r.Rows[collection] = condition
 	}
 	r.Memberships = map[string]client.RoleMembership{}
+	defined := map[string]string{}
 	for _, text := range w.memberships {
 		name, rest, _ := strings.Cut(text, "=")
 		rest, user, _ := strings.Cut(rest, ":")
@@ -68,6 +74,10 @@ func (w *roleFlags) role() (client.Role, error) {
 		if slices.Contains([]string{name, collection, field, user}, "") {
 			return r, usagef("--membership %s: want NAME=COLLECTION.FIELD:USERFIELD, as in teams=members.team:user", text)
 		}
+		if earlier, found := defined[name]; found && earlier != text {
+			return r, usagef("--membership %s: the name is already defined by %s; give each membership its own name", text, earlier)
+		}
+		defined[name] = text
 		r.Memberships[name] = client.RoleMembership{Collection: collection, Select: field, Where: map[string]json.RawMessage{user: json.RawMessage(`"@user"`)}}
 	}
 	return r, nil
@@ -116,7 +126,7 @@ func (a *app) roleSetCommand() *cobra.Command {
 	c.Flags().StringSliceVar(&w.read, "read", nil, "collections that may be read, with commas; '*' for all others")
 	c.Flags().StringSliceVar(&w.write, "write", nil, "collections that may be read and written")
 	c.Flags().StringSliceVar(&w.hide, "hide", nil, "fields that are not shown, as COLLECTION.FIELD")
-	c.Flags().StringArrayVar(&w.rows, "rows", nil, "documents that are shown and written, as COLLECTION=CONDITION")
+	c.Flags().StringArrayVar(&w.rows, "rows", nil, "documents that are shown and written, as COLLECTION=CONDITION; several for one collection are combined with AND")
 	c.Flags().StringArrayVar(&w.memberships, "membership", nil, "as NAME=COLLECTION.FIELD:USERFIELD: @NAME lists FIELD of the documents whose USERFIELD is @user")
 	c.Flags().StringArrayVar(&w.publish, "publish", nil, "MQTT topics that may be published, as a pattern such as vehicles/@device/#")
 	c.Flags().StringArrayVar(&w.subscribe, "subscribe", nil, "MQTT topics that may be subscribed to, as a pattern")
