@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -184,8 +185,12 @@ func (a *app) functionCallCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			answer := json.RawMessage("null")
+			if err := c.CallFunction(cmd.Context(), args[0], event, &answer); err != nil {
+				return functionError(args[0], err)
+			}
 			var result any
-			if err := c.CallFunction(cmd.Context(), args[0], event, &result); err != nil {
+			if err := unmarshalExact(answer, &result); err != nil {
 				return functionError(args[0], err)
 			}
 			return a.print(result, func(w io.Writer) {
@@ -194,6 +199,13 @@ func (a *app) functionCallCommand() *cobra.Command {
 			})
 		},
 	})
+}
+
+// unmarshalExact decodes JSON with numbers as json.Number, because float64 rounds integers above 2^53.
+func unmarshalExact(text []byte, out any) error {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	return decoder.Decode(out)
 }
 
 func (a *app) functionLogsCommand() *cobra.Command {
