@@ -218,3 +218,22 @@ func TestKeyHistory(t *testing.T) {
 		}
 	}
 }
+
+func TestResumeComparesIntegersExactly(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ stored, sent, want string }{
+		{"9007199254740993", "9007199254740993", "imported 1"},
+		{"1", "1.0", "imported 1"},
+		{"{}", `{"a":null}`, "skipped 1"},
+		{"[9007199254740992]", "[9007199254740993]", "skipped 1"},
+	} {
+		f := newFakeLocation(t)
+		f.collections["c"] = map[string]json.RawMessage{"a": json.RawMessage(`{"_key":"a","_rev":"r1","n":` + c.stored + "}")}
+		f.lose = 1
+		file := write(t, "rows.jsonl", `{"_key":"a","n":`+c.sent+"}\n")
+		f.command(t, "import", file, "--to", "c", "--on-error", "skip").want(t, exitFailed)
+		if r := f.command(t, "import", file, "--to", "c", "--on-error", "skip", "--resume"); !strings.Contains(r.out+r.err, c.want) {
+			t.Errorf("%s over %s gives %+v, want %q", c.sent, c.stored, r, c.want)
+		}
+	}
+}

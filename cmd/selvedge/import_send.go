@@ -5,9 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
-	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/client"
 )
@@ -98,11 +99,12 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 		return false, nil
 	}
 	var sent, stored map[string]any
-	if err := json.Unmarshal(row.Document, &sent); err != nil {
+	if err := unmarshalExact(row.Document, &sent); err != nil {
 		return false, err
 	}
 	key, _ := sent["_key"].(string)
-	if _, err := r.client.Get(ctx, r.o.to, key, &stored); err != nil {
+	var text json.RawMessage
+	if _, err := r.client.Get(ctx, r.o.to, key, &text); err != nil {
 		if client.IsNotFound(err) {
 			err = nil // removed since
 		} else if refusalOfContent(err) != nil {
@@ -110,11 +112,34 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 		}
 		return false, err
 	}
+	if err := unmarshalExact(text, &stored); err != nil {
+		return false, err
+	}
 	for _, name := range []string{"_id", "_key", "_rev"} {
 		delete(sent, name)
 		delete(stored, name)
 	}
-	return reflect.DeepEqual(sent, stored), nil
+	return sameContent(sent, stored), nil
+}
+
+// sameContent compares two results of unmarshalExact. Two integers must have the same
+// digits. Other numbers are compared as doubles, so that 1.0 equals 1.
+func sameContent(a, b any) bool {
+	switch a := a.(type) {
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, sameContent)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, sameContent)
+	case json.Number:
+		if b, ok := b.(json.Number); ok && strings.ContainsAny(string(a+b), ".eE") {
+			x, errA := a.Float64()
+			y, errB := b.Float64()
+			return errA == nil && errB == nil && x == y
+		}
+	}
+	return a == b
 }
 
 // refusalOfContent returns the refusal if the call's content caused it, rather than the
