@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -50,6 +51,7 @@ func (a *app) auditCommand() *cobra.Command {
 // audit prints entries. With follow it opens the feed first, so that it misses none, and
 // repeats an entry whose count has grown.
 func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, follow bool) error {
+	since, until := auditKeyBound(q.Since), auditKeyBound(q.Until)
 	feed := c.Changes(client.FeedConfig{Collection: client.AuditCollection})
 	defer func() { _ = feed.Close() }()
 	if follow {
@@ -87,6 +89,9 @@ func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, 
 			if err := json.Unmarshal(ch.Document, &e); err != nil {
 				return fmt.Errorf("entry %s: %w", ch.Key, err)
 			}
+			if e.Key < since || until != "" && e.Key >= until {
+				continue // the feed stays open: earlier entries may still arrive from other locations
+			}
 			count, known := shown[e.Key]
 			if known && count == e.Count || q.User != "" && q.User != e.User || q.Operation != "" && q.Operation != e.Operation {
 				continue
@@ -97,6 +102,22 @@ func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, 
 		}
 	}
 	return nil
+}
+
+// auditKeyBound converts --since or --until to a bound on the keys of entries, which begin with
+// Unix milliseconds. It mirrors ParseBound of api/audit, with which the server validates the text.
+func auditKeyBound(text string) string {
+	ms, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		if at, err := time.Parse(time.RFC3339, text); err == nil {
+			ms = at.UnixMilli()
+		} else if ago, err := time.ParseDuration(text); err == nil {
+			ms = time.Now().Add(-ago).UnixMilli()
+		} else {
+			return text // empty, or the key of an entry
+		}
+	}
+	return fmt.Sprintf("%013d", max(ms, 0))
 }
 
 // showEntry writes one line.
