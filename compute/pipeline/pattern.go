@@ -140,12 +140,24 @@ func (r *resolver) position(e *ast.Attribute) ast.Expr {
 		r.fail(e.Pos.Offset, owner.Name+" is one row", "write "+owner.Name+"."+e.Name+", or "+owner.Name+"=stream<2:5> for several rows")
 	case from.fieldOf(owner.Name, e.Name) < 0:
 		r.fail(e.Pos.Offset, owner.Name+" has no field "+shortened(e.Name), "it has "+names(from.fieldsOf(owner.Name)))
+	case hasReference(index.Index): // locations of earlier versions could not compile it
+		r.fail(e.Pos.Offset, "the position in "+owner.Name+"[...] cannot depend on a field", "write a fixed position, as in "+owner.Name+"[0] or "+owner.Name+"[last]")
 	default:
 		out := &ast.Attribute{Pos: e.Pos, Name: e.Name, Of: &ast.Index{Pos: e.Pos, Of: ref(e.Pos, from.Row[rowsField]), Index: index.Index}}
 		r.callTypes[out] = from.Fields[from.fieldOf(owner.Name, e.Name)].Type.widened()
 		return out
 	}
 	return e
+}
+
+// hasReference reports whether an expression names a field or a row.
+func hasReference(e ast.Expr) (found bool) {
+	ast.Walk(e, func(e ast.Expr) bool {
+		_, isRef := e.(*ast.Ref)
+		found = found || isRef
+		return !found
+	})
+	return found
 }
 
 // absentRow resolves name IS NULL, where name stands for a row of a pattern or join. The row counts as absent if all its fields are null.

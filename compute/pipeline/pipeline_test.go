@@ -242,3 +242,11 @@ func TestTotalsKeepTheirText(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
+
+func TestSubscriptOfStageIsConstant(t *testing.T) {
+	t.Parallel()
+	for _, subscript := range []string{"b.temperature", "average + 1"} {
+		c := mistake{declared + "INSERT INTO x SELECT a[" + subscript + "].machine AS m FROM a=readings<2> -> b=readings -> c=results;", 3, 22, "cannot depend on a field", "a[last]"}
+		c.check(t)
+	}
+}
