@@ -86,7 +86,8 @@ func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 		}
 		e = r.cast(e, table, table.field(w.text))
 		if q.Select = append(q.Select, Column{w.text, e}); !table.Local && c.Placement == ByOrigin && readsDocument {
-			c.fail(w.at, "each location adds the events that were published there to "+w.text+", and would overwrite what the others add", "write @App:placement('one') or 'key' above the program")
+			message, hint := j.setRefusal(w.text, e)
+			c.fail(w.at, message, hint)
 		}
 	}
 	if insert && j.Equals != nil && !slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == j.Field }) {
@@ -94,6 +95,21 @@ func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 	}
 	table.written = true
 	c.Queries = append(c.Queries, q)
+}
+
+// setRefusal explains why the placement ByOrigin cannot set a field to e, which reads the document or the event time.
+func (j *Join) setRefusal(field string, e ast.Expr) (message, hint string) {
+	readsDocument := false
+	ast.Walk(e, func(e ast.Expr) bool {
+		if x, ok := e.(*ast.Ref); ok && x.Var != j.when && !j.overStream(x) {
+			readsDocument = true
+		}
+		return true
+	})
+	if !readsDocument {
+		return "SET cannot call eventTimestamp() with the placement 'origin'", "add eventTimestamp() AS eventTime to SELECT, and use eventTime in SET"
+	}
+	return "each location adds the events that were published there to " + field + ", and would overwrite what the others add", "write @App:placement('one') or 'key' above the program"
 }
 
 // keyOf returns the key of the document that is changed or inserted. foundKey is the key of the document that was found.

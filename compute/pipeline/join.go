@@ -118,7 +118,8 @@ func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr
 	return "", nil
 }
 
-// overStream reports whether an expression refers only to fields of the stream.
+// overStream reports whether an expression refers only to fields of the stream. The event time does not count as one:
+// the lookups and the default placement of stored programs depend on that.
 func (j *Join) overStream(e ast.Expr) bool {
 	onlyStream := true
 	ast.Walk(e, func(e ast.Expr) bool {

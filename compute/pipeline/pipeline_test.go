@@ -250,3 +250,17 @@ func TestSubscriptOfStageIsConstant(t *testing.T) {
 		c.check(t)
 	}
 }
+
+func TestEventTimeInSet(t *testing.T) {
+	t.Parallel()
+	const tables = "CREATE STREAM s (k STRING); CREATE TABLE t (_key STRING, seen LONG);\n"
+	for _, c := range []mistake{
+		{tables + "UPDATE t SET seen = eventTimestamp() ON t._key == k SELECT k FROM s;", 2, 14, "SET cannot call eventTimestamp()", "AS eventTime"},
+		{tables + "UPDATE t SET seen = eventTimestamp() - t.seen ON t._key == k SELECT k FROM s;", 2, 14, "would overwrite", "@App:placement"},
+	} {
+		c.check(t)
+	}
+	if _, err := pipeline.Read(tables + "UPDATE t SET seen = eventTime ON t._key == k SELECT k, eventTimestamp() AS eventTime FROM s;"); err != nil {
+		t.Errorf("the form of the hint: %v", err)
+	}
+}
