@@ -63,6 +63,9 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, err
 	}
+	if err := plan.Program.CheckNew(); err != nil && (previous == nil || previous.Text != r.Text) { // a stored program can still be stopped and started
+		return Info{}, api.Fail(api.PipelineInvalid, "%v", err)
+	}
 	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
 	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
 		return Info{}, err

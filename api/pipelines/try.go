@@ -37,6 +37,9 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 		return Trial{}, api.Fail(api.BadParameter, "%d messages are more than a trial takes: give at most %d", len(messages), maxTrialMessages)
 	}
 	plan, err := pipelinerunner.Compile(text)
+	if err == nil {
+		err = plan.Program.CheckNew()
+	}
 	if err != nil {
 		return Trial{}, api.Fail(api.PipelineInvalid, "%v", err)
 	}

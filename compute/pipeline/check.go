@@ -266,6 +266,7 @@ func (r *resolver) columns(s *statement) (out []selectColumn) {
 // from builds the input of a query.
 func (r *resolver) from(s *statement) {
 	q := r.query
+	r.reportIgnoredClause(s)
 	switch {
 	case len(s.stages) > 0:
 		r.pattern(s)
@@ -277,6 +278,27 @@ func (r *resolver) from(s *statement) {
 		}
 	default:
 		q.From = r.input(s.from)
+	}
+}
+
+// reportIgnoredClause records a JOIN or tokenizer that the input of a query leaves out, as a warning and for Program.CheckNew.
+func (r *resolver) reportIgnoredClause(s *statement) {
+	var offset int
+	var clause string
+	switch {
+	case len(s.stages) > 0 && s.each != nil:
+		offset, clause = s.each.at, "a tokenizer after a pattern"
+	case len(s.stages) > 0 && s.join != nil:
+		offset, clause = s.join.other.at, "a JOIN after a pattern"
+	case s.each != nil && s.join != nil:
+		offset, clause = s.join.other.at, "a JOIN after a tokenizer"
+	default:
+		return
+	}
+	const hint = "write two queries, and let the second read the stream that the first writes"
+	r.warn(clause + " has no effect: " + hint)
+	if r.ignoredClause == nil {
+		r.ignoredClause = errorAt(r.src, offset, clause+" is not supported", hint)
 	}
 }
 

@@ -264,3 +264,20 @@ func TestEventTimeInSet(t *testing.T) {
 		t.Errorf("the form of the hint: %v", err)
 	}
 }
+
+func TestIgnoredClausesAreReported(t *testing.T) {
+	t.Parallel()
+	for from, want := range map[string]string{
+		"readings#list:tokenize(extra) AS a JOIN t ON t._key == a.machine": "a JOIN after a tokenizer",
+		"a=readings -> b=results JOIN t ON t._key == a.machine":            "a JOIN after a pattern",
+		"a=results -> b=readings#list:tokenize(extra)":                     "a tokenizer after a pattern",
+	} {
+		p, err := pipeline.Read(declared + "CREATE TABLE t (_key STRING); INSERT INTO x SELECT a.machine AS m FROM " + from + ";")
+		if err != nil {
+			t.Fatalf("a stored program with %s must still run: %v", want, err)
+		}
+		if warnings := strings.Join(p.Warnings(nil), "\n"); !strings.Contains(warnings, want) {
+			t.Errorf("%s warns %q, want %q", from, warnings, want)
+		}
+	}
+}

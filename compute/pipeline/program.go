@@ -28,6 +28,7 @@ type Program struct {
 	explicitLanguage bool     // the program declares its language
 	extended         bool     // it has syntax that versions without state tables refuse
 	warnings         []string // found while checking
+	ignoredClause    error    // see CheckNew
 }
 
 // NeverIdle is the Idle of a program whose inputs hold the watermark until their next event.
@@ -35,6 +36,10 @@ const NeverIdle = -1
 
 // NeedsCells reports whether the program uses anything that versions without state tables cannot read.
 func (p *Program) NeedsCells() bool { return p.extended || p.UsesConnectors() }
+
+// CheckNew returns an error for a program that may keep running if it is stored, but may not be newly deployed: one with a
+// clause that has no effect. Read accepts such a program, because earlier versions did.
+func (p *Program) CheckNew() error { return p.ignoredClause }
 
 // Script is a function in JavaScript that a program declares. Its body reads the arguments from the array data.
 type Script struct {

@@ -8,6 +8,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/pipelines"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // wantWarning deploys a program, and checks that its warnings contain a text. An empty text stands for no warning.
@@ -19,6 +22,36 @@ func (l *location) wantWarning(program, want string) {
 		l.t.Errorf("the warnings are %q, want %q", got, want)
 	}
 	l.pass(time.Second)
+}
+
+func TestIgnoredJoinIsRefusedUnlessStored(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		const plain = "CREATE STREAM a (s STRING); CREATE TABLE t (_key STRING); INSERT INTO out SELECT token FROM a#str:tokenize(s, ',')"
+		const joined = plain + " JOIN t ON t._key == token"
+		verbs, ctx := pipelines.Of(l.service), l.t.Context()
+		_, tried := verbs.Try(ctx, l.call(), joined, nil, value.Object())
+		_, created := verbs.Deploy(ctx, l.call(), pipelines.DeployRequest{Name: "p", Text: joined})
+		_, err := verbs.Deploy(ctx, l.call(), pipelines.DeployRequest{Name: "p", Text: plain})
+		l.check(err)
+		_, replaced := verbs.Deploy(ctx, l.call(), pipelines.DeployRequest{Name: "p", Text: joined})
+		for i, err := range []error{tried, created, replaced} {
+			if err == nil || !strings.Contains(err.Error(), "write two queries") {
+				l.t.Errorf("call %d gives %v, want a refusal", i, err)
+			}
+		}
+		stored, err := pipelinerunner.Find(l.call().Fabric, "p")
+		l.check(err)
+		stored.Text = joined
+		_, err = l.call().Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, "p", stored.Document())}})
+		l.check(err)
+		l.wantWarning(joined, "has no effect")
+		l.publish("a", `{"s":"x,y"}`)
+		l.pass(time.Second)
+		if got := l.messages("out"); len(got) != 2 {
+			l.t.Errorf("the stored program gives %v, want two rows", got)
+		}
+	})
 }
 
 func TestJoinWarningsAgreeWithFaults(t *testing.T) {
