@@ -140,7 +140,7 @@ func (b *rolebook) CheckUnheld(tenant, fabricName, name string) error {
 		if n := len(holders) - maxListed; n > 0 {
 			holders, more = holders[:maxListed], fmt.Sprintf(" and %d more", n)
 		}
-		return fmt.Errorf("%w: %s is had by %s%s", ErrRoleInUse, name, strings.Join(holders, ", "), more)
+		return fmt.Errorf("%w: %s is assigned to %s%s", ErrRoleInUse, name, strings.Join(holders, ", "), more)
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
 package bench
 
-// planetRows are the figures that `bench/run.sh planet` writes.
+// planetRows are the table rows of the benchmark with many locations, `bench/run.sh planet`.
 func planetRows() []row {
 	return []row{
 		atMost("300 locations: metadata of a lone entry", "bytes", 64, "trees", "metadata_bytes"),

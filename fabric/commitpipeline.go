@@ -374,7 +374,7 @@ func (p *commitPipeline) persist() {
 	}
 }
 
-// makeDurable returns when a group can no longer be lost, or with the reason why it may be. Core.Seal has given the group to
+// makeDurable returns when a group can no longer be lost, or with the reason why it may be. Core.sealWith has given the group to
 // the store as one batch, and kv.Pending says when that is safe. So a store that copies batches to other machines needs no
 // change here.
 func (p *commitPipeline) makeDurable(core *Core, g *Group) error {

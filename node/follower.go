@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// follower is the services of a machine that does not lead its location. They last as long as its connection to the leader, called the owner.
+// follower runs the services of a machine that is not the raft leader of its location, while it is connected to that leader (the owner).
 // Its Node has gateways and fabrics, but no transport, and takes no part in membership or backups.
 type follower struct {
 	machine.FollowerConfig
@@ -66,7 +66,7 @@ func (f *follower) start(ctx context.Context) error {
 	if err := f.fabrics.followSystem(reply.System); err != nil {
 		return err
 	}
-	n.guard.release() // adopt compares the clock with the owner's
+	n.guard.release() // writes need not wait for a clock check here: adopt compares the clock with the owner's
 	if err := n.openAccess(ctx); err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (f *follower) report(ctx context.Context, planetLevel uint32) (followerRepo
 	f.fabrics.planetLevel.Store(planetLevel)
 	r := followerReport{Fabrics: f.fabrics.reports(), Load: n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all())}
 	for _, e := range n.Notable(&f.lastEvent, api.NotableMost) {
-		if f.lastEvent = e.Number; e.Kind != "stop" { // the location goes on
+		if f.lastEvent = e.Number; e.Kind != "stop" { // a follower's stop is not a stop of the location
 			r.Events = append(r.Events, e)
 		}
 	}

@@ -101,7 +101,7 @@ func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 func (j *Join) setRefusal(field string, e ast.Expr) (message, hint string) {
 	readsDocument := false
 	ast.Walk(e, func(e ast.Expr) bool {
-		if x, ok := e.(*ast.Ref); ok && x.Var != j.when && !j.overStream(x) {
+		if x, ok := e.(*ast.Ref); ok && x.Var != j.eventTime && !j.overStream(x) {
 			readsDocument = true
 		}
 		return true

@@ -33,12 +33,12 @@ func (r *resolver) join(s *statement) {
 	}
 	j := &Join{Stream: stream}
 	if s.join != nil {
-		r.documents(s, j, row)
+		r.addTableFields(s, j, row)
 	}
 	if row.number(); r.err != nil {
 		return
 	}
-	r.query.From, r.query.Join, j.when = row, j, row.EventTime
+	r.query.From, r.query.Join, j.eventTime = row, j, row.EventTime
 	if s.join == nil {
 		return
 	}
@@ -74,8 +74,8 @@ func (s *statement) swap() {
 	slices.Reverse(j.unidirectional[:])
 }
 
-// documents adds the fields of the table to those of the stream.
-func (r *resolver) documents(s *statement, j *Join, row *Stream) {
+// addTableFields adds the fields of the table to those of the stream.
+func (r *resolver) addTableFields(s *statement, j *Join, row *Stream) {
 	if j.Left, j.Table = s.join.outer[0], r.table(s.join.other); j.Table == nil {
 		return
 	}
@@ -84,7 +84,7 @@ func (r *resolver) documents(s *statement, j *Join, row *Stream) {
 	case s.join.window != nil || s.join.unidirectional[1]:
 		r.fail(s.join.other.at, s.join.other.text+" is a table, which has no window", "write [LEFT] JOIN "+s.join.other.text+" ON")
 	case s.join.outer[1]:
-		r.fail(s.join.other.at, "documents that no row meets give no row", "write FROM stream LEFT JOIN "+s.join.other.text+", which keeps the rows of the stream")
+		r.fail(s.join.other.at, "an outer join cannot keep the unmatched documents of a table", "write FROM stream LEFT JOIN "+s.join.other.text+", which keeps the rows of the stream")
 	case alias == s.alias.text:
 		r.fail(s.join.other.at, "both sides are called "+alias, "give one another name with AS")
 	}
@@ -111,7 +111,7 @@ func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr
 	}
 	for _, side := range [][2]ast.Expr{{b.L, b.R}, {b.R, b.L}} {
 		ref, isRef := side[0].(*ast.Ref)
-		if b.Op == ast.OpEqual && isRef && (name == "" || ref.Name == name) && ref.Var.ID >= len(j.Stream.Fields) && ref.Var != j.when && j.overStream(side[1]) {
+		if b.Op == ast.OpEqual && isRef && (name == "" || ref.Name == name) && ref.Var.ID >= len(j.Stream.Fields) && ref.Var != j.eventTime && j.overStream(side[1]) {
 			return ref.Name, side[1]
 		}
 	}

@@ -146,7 +146,7 @@ func TestErrorsOfFurtherClauses(t *testing.T) {
 		{declared + "INSERT INTO x SELECT a.machine FROM EVERY a=readings -> b=readings[machin == a.machine];", 3, 68, "has no field machin", "did you mean machine? It has"},
 		{declared + "INSERT INTO x SELECT a.machine FROM readings WINDOW SLIDING_TIME(1 sec) AS a JOIN results AS b ON a.machine == b.machin;", 3, 112, "b has no field machin", "It has machine, average"},
 		{declared + "CREATE TABLE t (n LONG); INSERT INTO x SELECT a.machine FROM readings AS a JOIN t ON t.key == a.machine;", 3, 86, "t has no field key", "did you mean _key? It has n, _key"},
-		{declared + "CREATE TABLE t (n LONG); INSERT INTO x SELECT machine FROM readings RIGHT JOIN t ON t._key == machine;", 3, 80, "documents that no row meets", "FROM stream LEFT JOIN t"},
+		{declared + "CREATE TABLE t (n LONG); INSERT INTO x SELECT machine FROM readings RIGHT JOIN t ON t._key == machine;", 3, 80, "unmatched documents", "FROM stream LEFT JOIN t"},
 		{declared + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 58, "insert a document of its own", "t._key"},
 		{"@App:placement('one') " + declared + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t SET m = 'x' ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 64, "says which document is meant", "out of SET"},
 		{"CREATE SOURCE s WITH (type = 'mqtt', topic = '+/a/b') (a INT);", 1, 38, "s cannot have topic", "'sensors/#'"},

@@ -230,8 +230,8 @@ type Join struct {
 	Left          bool     // rows without a matching document are kept, with nulls
 	// Periods is nil unless Table is that of an aggregation. It has the two times of WITHIN, and then what On requires
 	// of the first values of GROUP BY. All are over the fields of Stream.
-	Periods []ast.Expr
-	when    *ast.Variable // the event time of the joined row
+	Periods   []ast.Expr
+	eventTime *ast.Variable // the event time of the joined row
 }
 
 // Pattern matches rows that follow each other.

@@ -2,7 +2,7 @@ package openapi
 
 import "github.com/selvedge-db/selvedge/api/operation"
 
-// Needs describes the required right, for the reference documentation.
+// Needs describes the required right, for the reference documentation. "One's own" means a resource of the caller, such as its API key.
 func (o *Operation) Needs() string {
 	switch {
 	case o.Right == operation.Public:
