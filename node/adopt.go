@@ -33,8 +33,10 @@ func (c comparison) decide(ctx context.Context, id string, isJoin bool, work fun
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	// An earlier adoption may have finished since the caller checked. A fabric that is opened
-	// twice would have two writers.
-	if n.adopting[id] != nil || isJoin && n.hosted[id] != nil {
+	// twice would have two writers. One that is being dropped is still registered, so a join would
+	// reopen it as the incarnation that has left. A later round of reconciliation tries again.
+	_, dropping := n.dropping.Load(id)
+	if n.adopting[id] != nil || isJoin && (n.hosted[id] != nil || dropping) {
 		cancel()
 		return
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -56,4 +57,21 @@ func (n *Node) EvictSlowly(ctx context.Context, location string, pause func()) e
 	pause()
 	e.steps = steps[last:]
 	return e.run(ctx)
+}
+
+// PauseDrop makes a drop of a fabric wait after it has become unreachable, while it is still registered.
+func (n *Node) PauseDrop(tenant, name string) (resume func()) {
+	h := n.fabricByID(n.latest()[fabricName{tenant, name}].ID)
+	resumed := make(chan struct{})
+	h.owner.mu.Lock()
+	defer h.owner.mu.Unlock()
+	h.owner.stops = append(h.owner.stops, func() { <-resumed })
+	return sync.OnceFunc(func() { close(resumed) })
+}
+
+// TryAdopt does what reconciliation does for a listed fabric that is not here, and waits for the outcome.
+func (n *Node) TryAdopt(ctx context.Context, tenant, name string) error {
+	l := n.latest()[fabricName{tenant, name}]
+	comparison{node: n}.adopt(ctx, l)
+	return n.awaitAdopted(ctx, l.ID)
 }

@@ -130,6 +130,7 @@ type Node struct {
 	mu          sync.Mutex
 	extra       map[string]string             // addresses of peers beside those that members tell
 	adopting    map[string]context.CancelFunc // fabrics being joined now
+	dropping    sync.Map                      // ids of the fabrics being dropped now
 	hosted      map[string]*hosted
 	byName      map[fabricName]*hosted
 	copied      sync.Map   // fabricName to *hosted: fabrics that were copied to this location since its start

@@ -190,6 +190,8 @@ func (n *Node) drop(h *hosted) {
 
 func (h *hosted) dropNow() {
 	n := h.node
+	n.dropping.Store(h.reg.ID, true)
+	defer n.dropping.Delete(h.reg.ID)
 	n.log.Info("fabric leaves this location", "fabric", h.reg.ID)
 	title, tenant := h.titled()
 	n.note(api.EventInfo, "fabric", tenant, "%s leaves this location, with its data", title)

@@ -141,3 +141,31 @@ func regionsMembers(t *testing.T, p *regionPlanet) {
 		t.Error("a row was lost on the way")
 	}
 }
+
+// TestLocationIsListedAgainWhileItDropsAFabric: the location must join anew, and not reopen the copy that it is deleting.
+func TestLocationIsListedAgainWhileItDropsAFabric(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t) // not the shared one, because a paused drop blocks the creation of other fabrics
+	f, fra, nyc := p.fabric(t, "shop"), p.Node("fra"), p.Node("nyc")
+	former := at(t, p.Dev, "nyc", f.name).Status().Self
+	isClosed := func() bool {
+		_, err := nyc.Fabric("demo", f.name)
+		return err != nil
+	}
+	resume := nyc.PauseDrop("demo", f.name)
+	defer resume()
+	f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, false))
+	eventually(t, "nyc closes the fabric", isClosed)
+	f.must(at(t, p.Dev, "fra", "_system").Await(within(t), at(t, p.Dev, "nyc", "_system").Seen()))
+	f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon", "nyc"}, false))
+	eventually(t, "nyc is listed again", func() bool { return nyc.Listed("demo", f.name, "nyc") })
+	f.must(nyc.TryAdopt(within(t), "demo", f.name))
+	if !isClosed() {
+		t.Fatal("nyc has reopened the copy that it is deleting")
+	}
+	resume()
+	f.settle()
+	if at(t, p.Dev, "nyc", f.name).Status().Self == former {
+		t.Error("nyc has the incarnation that has left")
+	}
+}
