@@ -63,6 +63,7 @@ func (a *app) encryptionStatusCommand() *cobra.Command {
 	}
 }
 
+// encryptionReadCommand decrypts one file. A salvage file, as in the example, keeps the unreplicated writes of a location that was evicted.
 func (a *app) encryptionReadCommand() *cobra.Command {
 	var e node.EncryptionConfig
 	c := &cobra.Command{

@@ -42,6 +42,7 @@ func (e endUserCommand) issuerCommand() *cobra.Command {
 			e.app, endUserCommand.remove))
 }
 
+// revokeCommand covers both kinds of token: those of an identity provider, and tickets, the short-lived ones that Selvedge signs itself.
 func (e endUserCommand) revokeCommand() *cobra.Command {
 	return withEndUsers(&cobra.Command{Use: "revoke SUBJECT", Short: "End the tickets and provider tokens of a subject", Example: "  selvedge revoke guest:17", Args: cobra.ExactArgs(1),
 		Long: "End the tickets and provider tokens that a subject has now, with their feeds and connections, at all locations.\n" +

@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// evictionCommands are `location evict` and `location replace`, with their flags.
+// evictionCommands are `location evict` and `location replace`, with their flags. An eviction removes a location from the replicas
+// (members) of one database (fabric), or from the whole cluster (planet). A fabric's anchor is the member that decides on its membership.
 type evictionCommands struct {
 	app     *app
 	dryRun  bool

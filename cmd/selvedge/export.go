@@ -23,11 +23,11 @@ const formatParquet = "parquet"
 // exportFlags are the flags of the export command.
 type exportFlags struct {
 	out, format, delimiter string
-	definition             string // the file of the definition, empty for none
+	definition             string // the path of the definitionFile to write, empty for none
 	withDefinition, quiet  bool
 	csv                    rowfile.CSVOptions
 	compress               bool // the file's name ends with .gz
-	temporary              bool // the user never sees the files
+	temporary              bool // the files are an intermediate step of a restore, so no hint names them
 }
 
 const escapeFormulasHelp = "A spreadsheet runs a text that begins with =, +, - or @ as a formula, even one from untrusted data.\n" +
@@ -261,7 +261,7 @@ func (s *exportSource) each(ctx context.Context, write func(document []byte) err
 }
 
 // write writes the documents. After an error it omits the format's trailer, so
-// that the reader of a pipe notices the truncation.
+// that the reader of a pipe notices the truncation. With lossless, CSV also yields the layout that an import needs to restore the exact values.
 func (o *exportFlags) write(ctx context.Context, out io.Writer, source *exportSource, lossless bool) (layout *rowfile.Layout, err error) {
 	var compressor *gzip.Writer
 	if o.compress {
@@ -285,8 +285,8 @@ func (o *exportFlags) write(ctx context.Context, out io.Writer, source *exportSo
 	return layout, err
 }
 
-// tempDir returns the folder of the output file, which has room for the data. The system's temporary folder may be in
-// memory.
+// tempDir returns the folder of the output file, because the system's temporary folder may be in memory.
+// It returns "", the system's folder, for a pipe or a device: createOutput makes no .unfinished file for those.
 func (o *exportFlags) tempDir() string {
 	if _, err := os.Stat(o.out + ".unfinished"); err != nil || !o.toFile() {
 		return ""

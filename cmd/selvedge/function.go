@@ -86,7 +86,7 @@ type functionFlags struct {
 	public, dropBacklog    bool
 	strict, action         bool
 	runAs                  string
-	tickets                []string
+	tickets                []string // the roles for which the function may issue tickets (short-lived tokens)
 	limits                 client.FunctionLimits
 }
 
@@ -236,7 +236,7 @@ func (a *app) functionLogsCommand() *cobra.Command {
 // logsWait is the timeout of one long poll for log lines.
 const logsWait = 20 * time.Second
 
-// tail prints the log of a function.
+// tail prints the log lines of a function whose numbers are greater than after.
 func (a *app) tail(ctx context.Context, c *client.Client, name string, limit int, follow bool, after uint64) error {
 	for wait := time.Duration(0); ; wait = logsWait {
 		lines, err := c.FunctionLogs(ctx, name, after, limit, wait)

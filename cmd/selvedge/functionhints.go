@@ -41,8 +41,8 @@ func dropBacklogFlag(c *cobra.Command, target *bool) *cobra.Command {
 	return c
 }
 
-// checkBacklog refuses a version without the trigger of the current one while that trigger has unhandled messages, because they would
-// never be handled.
+// checkBacklog refuses to remove a function's trigger while messages are waiting for it, because they would be lost.
+// A scheduled function has a Stream too, to which its schedule publishes.
 func checkBacklog(ctx context.Context, c *client.Client, current, next *client.Deployment) error {
 	if current.Stream == "" || current.Stream == next.Stream || current.Schedule != "" && next.Schedule != "" {
 		return nil
@@ -100,7 +100,7 @@ func removedSettings(current, next *client.Deployment) (out []string) {
 	return append(out, removedOptions(current, next)...)
 }
 
-// removedOptions is the part of removedSettings for the options of applications.
+// removedOptions is the part of removedSettings for --run-as, --action, --strict, --ticket-role and the limits of public functions.
 func removedOptions(current, next *client.Deployment) (out []string) {
 	note := func(removed bool, format string, args ...any) {
 		if removed {

@@ -43,7 +43,7 @@ func (w *functionWatch) poll(report io.Writer) (client.Deployment, bool) {
 // coarsestFileTime is the resolution of modification times on FAT. A younger file can change again without getting a new time.
 const coarsestFileTime = 2 * time.Second
 
-// fingerprintFiles returns the sizes and times of files, or nothing if they cannot prove that the files stay unchanged.
+// fingerprintFiles returns the sizes and times of files, or "" if a file is inaccessible or younger than coarsestFileTime.
 func fingerprintFiles(files []string) string {
 	var b strings.Builder
 	for _, file := range files {

@@ -65,7 +65,8 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 	return c
 }
 
-// publishEvents gives a collection the property events, and waits for the other locations: each publishes only what it commits after it has the property.
+// publishEvents makes a collection publish its changes to the stream COLLECTION:events. It waits for the setting to replicate, because
+// a location publishes only the writes that it commits after the setting has arrived.
 func (a *app) publishEvents(ctx context.Context, c *client.Client, collection string, timeout time.Duration) error {
 	if _, err := c.SetProperties(ctx, collection, map[string]any{"events": true}); err != nil {
 		return err
@@ -115,8 +116,8 @@ func (o *webhookFlags) function(name, address string) (client.Deployment, error)
 	return f, nil
 }
 
-// signedWebhook ends the code of a webhook with a secret. The catch is for older versions, which reject the option sign.
-// It hides no other error, because the second request throws that again.
+// signedWebhook ends the code of a webhook with a secret. The catch is for older servers, which reject the option "sign".
+// It hides no other error, because the second request would throw the same one.
 const signedWebhook = `  headers['Selvedge-Signature'] = secrets.sign(%[1]s, body)
   try {
     db.request(%[2]s, { headers, body, sign: %[1]s })

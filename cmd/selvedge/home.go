@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// homeCommand is for strong (linearizable) collections, in which each document has a single writing location at a time: its home.
 func (a *app) homeCommand() *cobra.Command {
 	var move string
 	c := a.withClientFlags(&cobra.Command{

@@ -187,7 +187,8 @@ type importSummary struct {
 }
 
 func (a *app) importFile(ctx context.Context, file string, o importFlags) error {
-	// Rows that are stored in regions go to other locations. Only session consistency makes those wait until they have the new collection.
+	// A placed collection stores each row in a region, a subset of the locations, so rows may go to other locations than the one at --url.
+	// Session consistency makes those locations wait until the new collection has replicated to them.
 	placed := o.definition.file != nil && o.definition.file.Collection.Properties["placement"] != nil
 	c, err := a.connect(!placed)
 	if err != nil {

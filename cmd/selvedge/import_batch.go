@@ -44,8 +44,8 @@ type batch struct {
 	end         error // io.EOF or what ended the input after this batch
 }
 
-// isBulk reports whether the batch at an index is a large one. If only the Idempotency-Key
-// prevents duplicates, batches keep the size that earlier releases used, because that key depends on it.
+// isBulk reports whether the batch at an index is a large one. Without generated row keys, only the Idempotency-Key prevents
+// duplicates. It depends on the batch size, so such batches stay small, as in the earlier releases whose imports this one may resume.
 func (r *importRun) isBulk(first int64) bool {
 	return !r.o.batchGiven && r.makesKeys() && first >= bulkAfter
 }

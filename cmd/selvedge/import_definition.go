@@ -21,7 +21,7 @@ restores the collection with its indexes, CRDT types, schema and promises. It wr
 type definitionFlags struct {
 	name           string
 	none, rowsOnly bool
-	withSeals      bool            // the caller restores the seals after the import
+	withSeals      bool            // the caller freezes the sealed fields again after the import; see sealedField
 	file           *definitionFile // nil if there is none
 }
 
@@ -67,6 +67,7 @@ func (a *app) loadDefinition(input string, o *importFlags) (err error) {
 	return nil
 }
 
+// isEdgeCollection compares the raw JSON of the type with client.EdgeCollection, which is 3.
 func isEdgeCollection(d *client.Definition) bool { return string(d.Properties["type"]) == "3" }
 
 // checkRowCount warns if the input is not the whole export, as happens after a

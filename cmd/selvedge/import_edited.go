@@ -14,10 +14,10 @@ import (
 // emptyHash is the hash of no rows.
 const emptyHash = 1
 
-// extendHash adds the hashes of rows to the running hash. 0 means unknown and stays 0.
+// extendHash adds the hashes of rows to the running hash. It returns 0, which importState.Seen takes as unknown, if any step yields 0.
 func extendHash(hash uint64, sums ...uint64) uint64 {
 	for _, sum := range sums {
-		hash = (bits.RotateLeft64(hash, 5) ^ sum) * 0x9e3779b97f4a7c15
+		hash = (bits.RotateLeft64(hash, 5) ^ sum) * 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 		if hash == 0 {
 			return 0
 		}
@@ -81,7 +81,7 @@ func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader)
 	if s.edited && s.Reading != nil && !slices.EqualFunc(s.Reading.Columns, source.Detected().Columns, sameName) {
 		return s.changed(in.name)
 	}
-	// A released version also counted rows that held only separators or a
+	// An earlier release also counted rows that held only separators or a
 	// repeated header, and did not hash rows in flight.
 	unhashed := s.fromOlderRelease && source.Detected().Format == rowfile.CSV && (s.Seen == 0 || s.Sent > s.Rows)
 	if relocate := s.edited || s.fromOlderRelease && len(s.Ahead.Sums) > 0 && s.Sent <= s.Rows; relocate || unhashed {
@@ -111,8 +111,8 @@ func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader)
 	return nil
 }
 
-// hasRowPerLine reports whether each possibly imported row that no hash covers is on its own
-// line. All versions then count those rows alike.
+// hasRowPerLine reports whether rows and lines correspond one to one, in which case all releases count the rows alike.
+// It checks only the rows that may have been imported and are not covered by the hash s.Seen.
 func (s *importState) hasRowPerLine(source *rowfile.Reader, header bool) bool {
 	line := 0
 	if header {
@@ -145,7 +145,7 @@ func (s *importState) mismatch(input string) error {
 
 // relocate reports whether an edited input still has all imported rows. Those before Rows
 // must be at the same indexes. Later ones may have moved, because bad rows may have been
-// removed.
+// removed; it records their new indexes in s.Ahead.
 func (s *importState) relocate(source *rowfile.Reader) bool {
 	hash := uint64(emptyHash)
 	for range s.Rows {

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// maxWitnesses is how many requests may be in flight, and so may have been committed last.
+// maxWitnesses is how many requests may be in flight at once. Any of them may be the last to commit.
 const maxWitnesses = 2
 
 // witness is the last document that a request wrote. A restore from a backup loses the latest rows first, so witnesses show whether any were lost.
@@ -33,6 +33,7 @@ func (s *importState) addWitness(rows []indexedRow) {
 }
 
 // checkImported refuses to resume if the collection has lost rows that the state counts as imported. coll is nil if it is missing.
+// For a new import into a time series it records the initial count in s.Before.
 func (s *importState) checkImported(ctx context.Context, c *client.Client, coll *client.Collection, o *importFlags, warnings io.Writer) (err error) {
 	if !s.resumed && coll != nil && coll.Timeseries != nil {
 		s.Before, _ = c.Count(ctx, o.to) // after an error Before is 0, which only weakens findLoss
@@ -80,7 +81,7 @@ func (s *importState) findLoss(ctx context.Context, c *client.Client, overwrite 
 	return "", nil
 }
 
-// isOlderRev compares the times with which two revisions of a document begin.
+// isOlderRev reports whether rev was written before other. A decoded revision begins with a big-endian timestamp.
 func isOlderRev(rev, other string) bool {
 	const timeBytes = 8
 	a, _ := base64.RawURLEncoding.DecodeString(rev)

@@ -42,7 +42,7 @@ func (r *rowReport) end(source *rowfile.Reader) {
 	r.warn(source)
 }
 
-// badRows prints rows that are in the order of their lines. Advice, which may be nil, says what to do about a row.
+// badRows prints bad rows, which must be sorted by line. advice, which may be nil, says what to do about a row.
 func (r *rowReport) badRows(bad []indexedRow, advice func(*indexedRow) string) {
 	var kinds []string
 	unlisted := map[string][]int{}
@@ -73,7 +73,7 @@ func (r *rowReport) badRows(bad []indexedRow, advice func(*indexedRow) string) {
 	}
 }
 
-// kindOf groups the reasons of bad rows. For a refusal it keeps the number and the text
+// kindOf groups the reasons of bad rows. For an error of the server it keeps the error number and the text
 // before the colon, which excludes the row's own values.
 func kindOf(err error) string {
 	var refusal *client.Error

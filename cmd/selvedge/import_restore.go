@@ -13,9 +13,8 @@ import (
 )
 
 // collectionRestore makes the target of an import match a definition.
-// Declarations come before the rows, so that they check each row, except those
-// that would refuse rows of a valid export. Every step can be repeated after an
-// interruption.
+// It declares indexes, schema and constraints (called promises or invariants) first, so that they check each row.
+// Declarations that would refuse rows of a valid export come after the rows. Every step can be repeated after an interruption.
 type collectionRestore struct {
 	client *client.Client
 	file   string            // the name of the definition file
@@ -48,6 +47,7 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 }
 
 // adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored.
+// An export does not record which fields were sealed (see sealedField); withSeals says that the caller restores that itself.
 func (a *app) adaptDefinition(file *definitionFile, target string, withSeals bool) client.Definition {
 	d := file.Collection
 	d.Name, d.Properties = target, maps.Clone(d.Properties)

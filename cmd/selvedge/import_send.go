@@ -50,7 +50,7 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow) ([
 	return r.refused(ctx, rows, items)
 }
 
-// refused returns the rows that the server refused. A row that is still undecided after
+// refused returns the rows that the server refused. A row whose outcome is still unknown after
 // retries ends the run instead, and a later run resends it.
 func (r *importRun) refused(ctx context.Context, rows []indexedRow, items []client.Item) ([]indexedRow, error) {
 	for i, item := range items {
@@ -76,7 +76,8 @@ func (r *importRun) refused(ctx context.Context, rows []indexedRow, items []clie
 }
 
 // isUnreachable reports whether a row was refused only because a location that must approve the write did not answer. The row is not bad,
-// so it is never skipped.
+// so it is never skipped. That location is a replica of the row's region, the single writer (home) of a linearizable document,
+// or a holder of the escrow (rights) of a bounded counter.
 func isUnreachable(row indexedRow) bool {
 	var refusal *client.Error
 	return regionUnavailable(row.Err) || errors.As(row.Err, &refusal) && (refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable")
@@ -108,7 +109,7 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 		if client.IsNotFound(err) {
 			err = nil // removed since
 		} else if refusalOfContent(err) != nil {
-			err = nil // the key lacks its region, so the row is reported as a duplicate
+			err = nil // the read needs a key that names a region, so the row is reported as a duplicate
 		}
 		return false, err
 	}
@@ -143,7 +144,7 @@ func sameContent(a, b any) bool {
 }
 
 // refusalOfContent returns the refusal if the call's content caused it, rather than the
-// caller's rights or the location's state.
+// caller's permissions or the location's state.
 func refusalOfContent(err error) *client.Error {
 	var refusal *client.Error
 	if !errors.As(err, &refusal) {

@@ -36,22 +36,22 @@ type target struct {
 // identity distinguishes files. An input that can be read only once has none.
 type identity struct {
 	Size     int64  `json:"size"`
-	Modified int64  `json:"modified"`
-	Head     string `json:"head"`
+	Modified int64  `json:"modified"` // Unix nanoseconds
+	Head     string `json:"head"`     // a hash of the first headBytes
 }
 
 // importState is the progress of an import. It is stored beside the input.
 type importState struct {
 	// Run names the import in its calls' Idempotency-Keys and in the keys of its rows.
 	Run string `json:"run"`
-	// Attempt counts the stops that had to keep Run. It gives the calls after each of them new Idempotency-Keys.
+	// Attempt gives retried rows new Idempotency-Keys when Run cannot change, because rows in doubt have keys derived from Run.
 	Attempt int `json:"attempt,omitempty"`
-	// Started is when the first run began, in Unix milliseconds. States of
-	// versions that left the keys of rows to the server have none.
+	// Started is when the first run began, in Unix milliseconds. It is 0 in states of
+	// earlier versions, which let the server generate the keys of rows.
 	Started  int64         `json:"started,omitempty"`
 	Input    identity      `json:"input"`
 	Target   target        `json:"target"`
-	Rows     int64         `json:"rows"`
+	Rows     int64         `json:"rows"` // the index of the row at which a resumed run starts
 	Imported int64         `json:"imported"`
 	Skipped  int64         `json:"skipped"`
 	Ahead    importedAhead `json:"ahead"`
@@ -76,7 +76,7 @@ type importState struct {
 }
 
 // importedAhead records what a stopped import did after the row at which it stopped. The
-// rows before index To are imported, except the refused ones. Rows is then the index of the
+// rows before index To are imported, except the refused ones. importState.Rows is then the index of the
 // first refused row.
 type importedAhead struct {
 	To      int64   `json:"to,omitempty"`
@@ -225,7 +225,7 @@ type rowKeys struct {
 // order.
 func (k rowKeys) of(index int64) string {
 	const digits = "0123456789abcdefghijklmnopqrstuv"
-	const ordered, orderBits, length = 12, 15, 24
+	const ordered, orderBits, length = 12, 15, 24 // digits of time and index; bits by which the time is shifted; all digits
 	var name [64]byte
 	sum := sha256.Sum256(strconv.AppendInt(append(append(name[:0], k.run...), ' '), index, 10))
 	sequence, random := uint64(k.started)<<orderBits+uint64(index), binary.BigEndian.Uint64(sum[:])

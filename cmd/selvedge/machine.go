@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// machineCommands builds `selvedge machine` and its subcommands.
+// machineCommands builds `selvedge machine` and its subcommands. The machines of a location form a Raft group, whose leader is
+// called the owner. Each machine has a copy of all databases (fabrics) of the location, and one machine runs each of them.
 type machineCommands struct {
 	app     *app
 	timeout time.Duration

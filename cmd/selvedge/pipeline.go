@@ -134,6 +134,7 @@ func (a *app) pipelineShowCommand() *cobra.Command {
 	})
 }
 
+// showPipeline ends with a row for each partition (slice) of the input. Its Home is the location that processes it.
 func showPipeline(w io.Writer, p *client.Pipeline) {
 	fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(p.Text))
 	fmt.Fprintf(w, "%d events gave %d rows. %d events came late, %d faults are in %s.\n", p.Events, p.Rows, p.Late, max(p.Faults, p.FaultMessages), p.FaultsTo)

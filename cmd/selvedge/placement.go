@@ -147,7 +147,7 @@ func (a *app) candidates(ctx context.Context, file string, known *cities.Cities)
 	return out, nil
 }
 
-// unknownNames lists the first names of rows.
+// unknownNames lists the cities and line numbers of the first few rows.
 func unknownNames(rows []userfile.Row) string {
 	const maxListed = 5
 	var names []string

@@ -19,18 +19,18 @@ type placementResult struct {
 	LimitMs     float64           `json:"withinMilliseconds"`
 	Budget      int               `json:"budget"`
 	Users       float64           `json:"users"`
-	UsersWithin float64           `json:"usersWithin"`
+	UsersWithin float64           `json:"usersWithin"` // those within LimitMs of a location
 	Share       float64           `json:"shareWithin"`
 	Median      float64           `json:"medianMilliseconds"`
 	P99         float64           `json:"p99Milliseconds"`
 	Locations   []plannedLocation `json:"locations"`
-	Next        *nextLocation     `json:"next,omitempty"`
-	FarPlaces   int               `json:"farPlaces"`
+	Next        *nextLocation     `json:"next,omitempty"` // the best city for one more location
+	FarPlaces   int               `json:"farPlaces"`      // places with users beyond LimitMs; Far lists the slowest
 	Far         []farUsers        `json:"farthest"`
 	Unknown     float64           `json:"usersOfUnknownPlaces,omitempty"`
 	Names       []string          `json:"unknownPlaces,omitempty"`
 	ByCountry   float64           `json:"usersByCountryAlone,omitempty"`
-	Unlisted    []string          `json:"unlistedCities,omitempty"`
+	Unlisted    []string          `json:"unlistedCities,omitempty"` // unknown cities in known countries
 	Regions     []proposedRegion  `json:"regions,omitempty"`
 }
 
@@ -40,9 +40,9 @@ type plannedLocation struct {
 	Country       string  `json:"country,omitempty"`
 	Latitude      float64 `json:"latitude"`
 	Longitude     float64 `json:"longitude"`
-	Kept          bool    `json:"kept,omitempty"`
+	Kept          bool    `json:"kept,omitempty"` // named by --keep
 	Users         float64 `json:"users"`
-	UsersOnlyHere float64 `json:"usersOnlyHere"`
+	UsersOnlyHere float64 `json:"usersOnlyHere"` // users within the limit of this location alone
 }
 
 type nextLocation struct {
@@ -104,7 +104,7 @@ func countLocations(n int) string {
 	return fmt.Sprintf("%d locations", n)
 }
 
-// formatUsers formats a number of users, which may be fractional after a country's users are distributed.
+// formatUsers formats a number of users, which may be fractional after a country's users are spread over its cities.
 func formatUsers(n float64) string { return strconv.FormatFloat(n, 'f', 0, 64) }
 
 func quotedList(names []string) string {

@@ -10,13 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cities"
 )
 
-// proposedRegion is the JSON form of a region that selvedge plan proposes.
+// proposedRegion is the JSON form of a region that selvedge plan proposes: the locations that may store the data of one jurisdiction.
 type proposedRegion struct {
 	Name        string   `json:"name"`
 	Locations   []string `json:"locations"`
 	Users       float64  `json:"users"`
-	UsersWithin float64  `json:"usersWithin"`
-	Add         string   `json:"add,omitempty"`
+	UsersWithin float64  `json:"usersWithin"`   // those within the round-trip limit of one of Locations
+	Add         string   `json:"add,omitempty"` // a city to add if the region has fewer than two locations
 }
 
 // proposeRegions proposes the regions for a plan. Users who have only coordinates get the country of the nearest city.

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// addPlacementFlags adds the flags that assign the rows of a new collection or stream to regions. *placement is set only if one of them is given.
+// addPlacementFlags adds the flags that assign the rows of a new collection or stream to regions, which are subsets of the locations.
+// *placement is set only if one of them is given.
 func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	var p client.Placement
 	flags := c.Flags()
@@ -31,7 +32,7 @@ func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	}
 }
 
-// describePlacement returns "" for a global collection.
+// describePlacement returns "" for a collection that is not divided among regions.
 func describePlacement(p *client.Placement) string {
 	switch {
 	case p == nil:

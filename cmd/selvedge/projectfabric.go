@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
-// defaultFabric chooses the fabric of a command that runs in dir and was given none; "" is the system fabric. In a project folder
-// the commands for end users use the project's fabric. Commands that predate projects keep the system fabric, and print a note.
+// defaultFabric chooses the database (fabric) of a command that runs in dir and was given none; "" stands for _system.
+// In a project, a folder with selvedge.yaml, the commands that manage end users and static files use the fabric that the project declares.
+// Commands that predate projects keep the system fabric, and print a note.
 func defaultFabric(commandPath, dir string, notes io.Writer) string {
 	words := strings.Fields(commandPath)
 	if len(words) < 2 || project.CheckFolder(dir) != nil {

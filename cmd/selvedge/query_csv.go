@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// csvRows prints rows as CSV. Unless the columns were chosen it spools the rows, because the last one can bring a new member.
+// csvRows prints rows as CSV. Unless the columns were chosen it spools the rows, because the last one can add a column.
 type csvRows struct {
 	ctx       context.Context
 	out       io.Writer

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// regionCommands are the subcommands of region, with their flags.
+// regionCommands are the subcommands of region, with their flags. A region is the part of a database (fabric) that only some of
+// its locations, the region's members, may store.
 type regionCommands struct {
 	app     *app
 	regions client.Regions

@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// regionalCommands can be limited to one region. The others change definitions, or find the region in a key.
+// regionalCommands can be limited to one region: the part of a database that only some locations, its members, store.
+// Other commands change definitions, or take the region from the key of a document.
 var regionalCommands = []string{
 	"put", "import", "export", "query", "worker run", "changes", "conflicts", "collection show", "collection truncate",
 	"stream list", "stream publish", "stream read", "stream subscribe", "stream seek",
@@ -28,7 +29,7 @@ func (f *globalFlags) addRegion(c *cobra.Command) {
 	}
 }
 
-// regionUnavailable reports whether a call has failed because a region refuses the location or does not answer.
+// regionUnavailable reports whether a call has failed because a region refuses requests from non-members or does not answer.
 func regionUnavailable(err error) bool {
 	var refusal *client.Error
 	return errors.As(err, &refusal) && (refusal.Code == "outside-region" || refusal.Code == "region-unreachable")

@@ -15,12 +15,13 @@ import (
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 )
 
-// restoreFlags are the flags of the restore command.
+// restoreFlags are the flags of the restore command. A restored location is a new incarnation: it rejoins the cluster (planet) under its
+// old name, but with a new replica identity.
 type restoreFlags struct {
 	restorer   node.Restorer
 	bucket     bucketFlags
 	at         string
-	erasures   []string
+	erasures   []string // files that list the persons (data subjects) whose rows must stay erased; see erasureList
 	point      backup.Point
 	collection recoveryFlags
 }

@@ -24,8 +24,8 @@ type recoveryFlags struct {
 	name, target, tenant, onError string
 	replace, overwrite, rowsOnly  bool
 	confirmation                  confirmation
-	region                        string
-	omittedSubjects               int // erased or moved persons whose rows are not restored
+	region                        string // required for a placed collection, whose rows are divided among regions (subsets of the locations)
+	omittedSubjects               int    // erased or moved persons (data subjects) whose rows are not restored
 }
 
 func (o *recoveryFlags) add(c *cobra.Command) {
@@ -140,8 +140,8 @@ func (o *recoveryFlags) addLiveErasures(ctx context.Context, planet *client.Clie
 	if err != nil {
 		return fmt.Errorf("list the erasures of region %s: %w", o.region, err)
 	}
-	for _, closed := range list.Records {
-		r.Erasures[name] = append(r.Erasures[name], closed.Record)
+	for _, erasure := range list.Records {
+		r.Erasures[name] = append(r.Erasures[name], erasure.Record)
 	}
 	r.OnRegion = func(g node.RestoredRegion) { o.omittedSubjects = g.Erased }
 	return nil
@@ -152,7 +152,7 @@ func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, e
 	if err != nil {
 		return "", err
 	}
-	if parts := strings.Split(settings.APIKey, "."); len(parts) > 2 {
+	if parts := strings.Split(settings.APIKey, "."); len(parts) > 2 { // TENANT.KEYID.SECRET, where the tenant may have dots
 		return strings.Join(parts[:len(parts)-2], "."), nil
 	}
 	if tenants, err := planet.Tenants(ctx); err == nil && len(tenants) == 1 {

@@ -53,12 +53,12 @@ func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error
 		}
 		name := node.RegionName{Tenant: list.Tenant, Fabric: list.Fabric, Region: list.Region}
 		hashes := erasures[name]
-		for i, closed := range list.Result {
-			hash, err := hex.DecodeString(closed.Record)
+		for i, subject := range list.Result {
+			hash, err := hex.DecodeString(subject.Record)
 			if err != nil || len(hash) != hashBytes {
 				return fmt.Errorf("record %d of %s is not a hash of %d hexadecimal digits", i+1, name, 2*hashBytes)
 			}
-			if !closed.Moved {
+			if !subject.Moved {
 				hashes = append(hashes, hex.EncodeToString(hash))
 			}
 		}

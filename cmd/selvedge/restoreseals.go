@@ -80,7 +80,7 @@ func (o *recoveryFlags) loadSeals(ctx context.Context, a *app, planet *client.Cl
 			return err
 		}
 		err := hasValue(planet.Sealing(ctx, o.target, want.Key, want.Field, false))
-		if err == nil { // a write may come between the two requests
+		if err == nil { // check the value again, because a write may come between the two requests
 			err = hasValue(planet.Seal(ctx, o.target, want.Key, want.Field, false))
 		}
 		switch {

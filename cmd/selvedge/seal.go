@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// sealCommand freezes (seals) an increase-only field of a document permanently. The highest bid of an auction is the typical use.
 func (a *app) sealCommand() *cobra.Command {
 	var wait, show bool
 	c := a.withClientFlags(&cobra.Command{

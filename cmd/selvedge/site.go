@@ -18,7 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// hostingCommands manage static files and the limits of end users.
+// hostingCommands manage static files (the site) and the limits of end users, who are identified by the subject of their token.
 type hostingCommands struct {
 	app     *app
 	confirm confirmation

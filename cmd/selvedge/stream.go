@@ -79,7 +79,7 @@ func (a *app) listSubscriptions(ctx context.Context, s client.Stream) error {
 	})
 }
 
-// ownersText names the locations that handle a global subscription, with the
+// ownersText names the locations that own the partitions (slices) of a subscription that all locations share, with the
 // reason if messages are waiting there.
 func ownersText(s *client.SubscriptionInfo) string {
 	var out []string
