@@ -29,7 +29,7 @@ type sweep struct {
 	set      *SubjectSet
 	final    bool              // all members have applied the removals, so tombstones and derived copies without a key are deleted too
 	closedAt clock.Time        // when the newest of the subjects' records was written
-	blocked  map[string]string // what a subject waits for, by its record key
+	blocked  map[string]string // what a subject waits for, by its key in SubjectsCollection
 	cut      purgeMark         // where the log will be truncated: the latest purgeMark of the subjects
 	work     sequencer.Prepared
 }
@@ -37,7 +37,7 @@ type sweep struct {
 // sweepScan is the progress of a sweep through the keys with a prefix.
 type sweepScan struct {
 	space   []byte
-	from    []byte             // nil at the end
+	from    []byte             // the key at which the next round begins; nil at the end
 	coll    *schema.Collection // nil if the keys belong to none
 	round   func(*sweepScan) error
 	changed bool
@@ -129,7 +129,8 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	return list, err
 }
 
-// ofMessage finds the subject of a message. Error records, logs and queued requests are derived, and may have no key.
+// ofMessage finds the subject of a message. A derived message (an error record, a log line, a queued request) may have no key,
+// so the final pass also searches its content.
 func (s *sweep) ofMessage(m *codec.Message, derived bool) string {
 	if derived && s.final {
 		return s.set.OfCopy(string(m.Key), m.Key, m.Payload, m.Properties)
@@ -190,7 +191,7 @@ func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subject
 	return nil
 }
 
-// block makes the purge of a subject start again, because entries after its mark hold its data, or will.
+// block makes the purge of a subject start again, because entries after its purgeMark hold its data, or will.
 func (s *sweep) block(subject, waitsFor string) {
 	if s.blocked[subject] == "" {
 		s.blocked[subject] = waitsFor
@@ -198,8 +199,8 @@ func (s *sweep) block(subject, waitsFor string) {
 	}
 }
 
-// emptyEntry removes all changes from a stable log entry, unless it is trimmed. The entry keeps its chain hash and gets its dependencies
-// whole, so the log can begin with it. It carries the flag of codec.StripCells, so replication never sends it.
+// emptyEntry removes all changes from a log entry that all members have, unless it is trimmed. The entry keeps its chain hash and lists
+// all its dependencies, so the log can begin with it. It carries the flag of codec.StripCells, so replication never sends it.
 func (s *sweep) emptyEntry(stamp clock.Stamp) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	record, found, err := s.reader.Get(key)
@@ -241,6 +242,7 @@ func (s *sweep) points(scan *sweepScan) error {
 	return nil
 }
 
+// parkedCopy deletes a subject's message that a subscription has stored for a later delivery.
 func (s *sweep) parkedCopy(key, cell []byte) error {
 	if m := parkedMessage(cell); s.ofMessage(&m, true) != "" {
 		s.delete(key)
@@ -262,7 +264,8 @@ func (s *sweep) conflict(key, data []byte) error {
 	return nil
 }
 
-// idempotency overwrites the keys in a record. The record stays, so that a repeated request does not write other subjects' documents twice.
+// idempotency masks the subjects' document keys in an idempotency record. The record stays, so that a repeated request does not
+// write other subjects' documents twice.
 func (s *sweep) idempotency(key, data []byte) error {
 	r := codec.NewReader("idempotency record", data)
 	receipt, _ := readResults(&r, r.Stamp())
@@ -313,6 +316,7 @@ func (s *sweep) documents(scan *sweepScan) error {
 	})
 }
 
+// removalIsStable reports whether a record is a tombstone that all members have, and that no reference still needs.
 func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
 	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) {
 		return false, nil

@@ -15,7 +15,8 @@ import (
 
 // Bounded counters use the escrow method: each location holds a share of the distance to the counter's bounds (crdt.Rights) and
 // spends it without coordination. The escrow is part of the document's record, so two local transactions that spend it conflict
-// like any two writers. The escrow of a closed incarnation belongs to its successor.
+// like any two writers. When a location leaves or is evicted, its incarnation (that period of membership) is closed, and a
+// successor inherits its escrow (owners.go).
 
 // escrowShortage is a change of a bounded counter for which this location has too little escrow.
 type escrowShortage struct {
@@ -27,7 +28,7 @@ type escrowShortage struct {
 	holders []escrowHolder
 	after   int64 // the counter's value after the change
 	bounds  crdt.Bounds
-	scale   int
+	scale   int // decimal places of the fixed-point amounts above
 }
 
 // outOfBounds reports whether the counter would leave its bounds, whichever location holds the escrow.
@@ -46,7 +47,7 @@ func (s *escrowShortage) boundsError() *Error {
 		in(s.doc.collection.Name, s.doc.key)
 }
 
-// spendEscrow checks the changes of bounded counters against this location's escrow. They are already merged into doc.
+// spendEscrow checks the changes of bounded counters against this location's escrow. The changes are already merged into doc.
 func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.Op) {
 	for i := range ops {
 		op := &ops[i]

@@ -6,9 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// confirmEscrow returns the schema change that confirms this location's pending initial escrow, or nil. It waits until every
-// member has applied the declaration: then all concurrent declarations have arrived, and no other location can hold the same
-// escrow. The wait is kept in memory and begins again after a restart.
+// confirmEscrow returns the schema change that confirms this location's pending initial escrow (see prepareBounds), or nil.
+// It waits until every member has applied the declaration: then all concurrent declarations have arrived, and no other location
+// can hold the same escrow. The wait is kept in memory and begins again after a restart.
 func (ps *Promises) confirmEscrow() (change SchemaChange) {
 	c := ps.core
 	known := map[schema.PendingEscrow]clock.Vector{}

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Escrow moves to the locations that use it. A location with too little writes an ownership request that names the largest
+// Escrow (escrow.go) moves to the locations that use it. A location with too little writes an ownershipRequest that names the largest
 // holders, and each of them answers with an entry that transfers some. The request states the level that its location wants to
 // reach, not an amount, so the document shows whether it is satisfied and no location has to remember what it has granted.
 

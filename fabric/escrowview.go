@@ -8,12 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CounterRights describes a bounded counter and the escrow of each location.
+// CounterRights describes a bounded counter and each location's escrow (see Allowance), which the API calls its rights.
 type CounterRights struct {
 	Value    value.Value // set even if the document does not show the field
 	Min, Max value.Value // null where there is no such bound
 	Here     Allowance
-	By       []Allowance // every location with escrow, this one included, ordered by incarnation number
+	By       []Allowance // every location with escrow, this one included, ordered by clock.Origin
 }
 
 // Allowance is how far a location can lower and raise a counter without coordination. Null means no limit.

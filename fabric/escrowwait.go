@@ -65,9 +65,9 @@ func joinLocations(locations []string) string {
 // widenAfter is how long a location waits for escrow before it asks more locations.
 const widenAfter = 500 * time.Millisecond
 
-// awaitEscrow requests escrow and waits until enough has arrived, or the counter has changed so that none can. The caller then
-// prepares the transaction again. Local commits on the same counter share a request, because one transfer usually covers them
-// all.
+// awaitEscrow requests escrow and waits until enough has arrived, the counter has no room left for the change, or widenAfter has passed.
+// The caller then prepares the transaction again. Local commits on the same counter share a request, because one transfer usually
+// covers them all.
 func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commitOptions, s *escrowShortage) error {
 	now, core := p.cfg.Env.Clock.Monotonic(), p.core.Load()
 	if c.escrowDeadline == 0 {

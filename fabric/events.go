@@ -65,7 +65,7 @@ func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
 	b.count++
 }
 
-// depthProperties returns the properties of a message that a write with a Write.Depth publishes.
+// depthProperties returns the properties that carry a Write.Depth into a message, or nil for depth 0.
 func depthProperties(depth int) []byte {
 	if depth <= 0 {
 		return nil
@@ -132,7 +132,7 @@ func (d *writing) removeExpired(nowMs int64) {
 // publishesExpiry reports whether this location publishes the expiry of a document that it may write.
 func publishesExpiry(p *published, coll *schema.Collection, record []byte) bool {
 	if coll.Local || coll.Promises.Strong() {
-		return true // an earlier incarnation of this location may have written it; only its home writes a strong document
+		return true // no other location may write the document, so its last writer does not matter
 	}
 	writer, _ := codec.RecordRev(record)
 	if p.members.StateOf(writer.Origin) == member.Closed {
@@ -214,7 +214,7 @@ func (ss *Streams) ExpiryRemovals(wallMs int64) (writes []Write, more bool, err 
 	return writes, false, nil
 }
 
-// expiredAfter lists the expiry entries of documents that have expired at every location, so that none will update them.
+// expiredAfter lists the expiry entries of documents that have expired at every location, so that no location will update them.
 func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int) ([][]byte, error) {
 	c := ss.core
 	space := layout.Number(c.keys.Space(nil, layout.Expired), coll.Number)
@@ -239,7 +239,7 @@ func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int
 // wait until stable is true: until every location has all writes of the document.
 func (ss *Streams) expiryCandidate(coll *schema.Collection, xkey []byte) (key string, size int, stable bool, err error) {
 	c := ss.core
-	_, tail, _ := layout.Tail(xkey, 12)
+	_, tail, _ := layout.Tail(xkey, 12) // after the collection number (4 bytes) and the expiry time (8)
 	key = string(tail)
 	record, _, err := c.db.Get(c.keys.Document(nil, coll.Number, key))
 	if err != nil || record == nil || !publishesExpiry(&c.pub, coll, record) {

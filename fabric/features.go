@@ -12,7 +12,7 @@ import (
 // materializedCollection has the definitions of the materialized queries of a fabric.
 const materializedCollection = "_materialized"
 
-// FeatureLevel returns the lowest feature level of all members, or 0 while one has not been heard since the start.
+// FeatureLevel returns the lowest feature level of all members, or 0 until this process has heard from each of them.
 func (f *Fabric) FeatureLevel() uint32 {
 	if f.cfg.Feature == nil {
 		return feature.Current
@@ -20,7 +20,7 @@ func (f *Fabric) FeatureLevel() uint32 {
 	return f.cfg.Feature()
 }
 
-// Require fails with UpgradeNeeded unless every member has a feature level. Call it before declaring the feature.
+// Require fails with UpgradeNeeded unless every member has at least the given feature level. Call it before declaring the feature.
 func (f *Fabric) Require(ctx context.Context, level uint32) error {
 	if err := feature.Require(ctx, f.cfg.Env.Clock, f.cfg.Name, f.FeatureLevel, level); err != nil {
 		return failure(UpgradeNeeded, "%v", err)
@@ -49,7 +49,7 @@ func (f *Fabric) JoinLevel() uint32 {
 		return feature.Materialized
 	case has(PartitionsCollection):
 		return feature.GlobalSubscriptions
-	case f.Core().streams.strippable.Load() && f.cfg.Feature != nil: // this holds permanently, also without streams
+	case f.Core().streams.strippable.Load() && f.cfg.Feature != nil: // the flag stays set after all streams are dropped
 		return feature.Strippable
 	}
 	level := streamsLevel(streams)

@@ -59,7 +59,8 @@ func (e *foreignCursor) recordDelivery(t *changelog.Transaction) bool {
 	return len(e.delivered) <= maxDelivered
 }
 
-// aheadOfLocation describes a reader that may have seen entries which this location lacks. An eviction can still discard them.
+// aheadOfLocation describes a reader that may have seen entries which this location lacks. They are lost if their writer is evicted
+// before it has sent them.
 type aheadOfLocation struct {
 	seen    clock.Vector
 	changed *signal // fires when the vector, the members or the watermark of the location change

@@ -57,7 +57,7 @@ func (f *Feed) Read() uint64 {
 // Other feeds skip what the reader received elsewhere.
 func (f *Feed) Continues() bool { return f.elsewhere == nil }
 
-// NewestOrder returns the local number of the newest durable group that changed something.
+// NewestOrder returns the local sequence number ("order") of the newest durable group commit that changed something.
 func (f *Fabric) NewestOrder() uint64 {
 	_, _, newest, _ := f.Core().tail.After(0)
 	return newest

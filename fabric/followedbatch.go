@@ -87,11 +87,11 @@ func (b *followedBatch) addDocument(op kv.Operation, collection uint32, key []by
 	}
 }
 
-// addEntry moves the head of a log.
+// addEntry advances the head of an origin's log to a new entry.
 func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byte) error {
 	last := sequencer.HeadIn(b.heads, origin)
 	if t <= last.End {
-		return nil // upkeep has stripped an earlier entry
+		return nil // an existing entry was rewritten, for example without its expired messages
 	}
 	e, err := codec.DecodeLogRecord(origin, t, record, last.Past)
 	if err != nil {
@@ -179,7 +179,7 @@ func (b *followedBatch) updateState(name byte, op kv.Operation) error {
 	return nil
 }
 
-// updateNumber takes over the number of a collection, or the number and state of an index.
+// updateNumber copies into the core the local number of a collection (4 bytes), or the number and state of an index (4 + 1).
 func (b *followedBatch) updateNumber(name byte, op kv.Operation) error {
 	n, id := b.core.numbers, string(op.Key[layout.PrefixLen+2:])
 	switch {
@@ -226,7 +226,7 @@ func (b *followedBatch) updateSchema() (err error) {
 		c.schema, _ = edit.Schema()
 		return nil
 	}
-	// After an upgrade a core assigns numbers that the store lacks. Only those of the running fabric count.
+	// After an upgrade a core assigns numbers that the store lacks. Discard them: only those of the machine that runs the fabric are valid.
 	if c.numbers, err = loadNumbers(c.db, c.keys); err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func (fl *follower) advance(b *followedBatch) error {
 	return nil
 }
 
-// skip uses up the number of a batch that the store has refused, because readers may be waiting for it.
+// skip uses up the commit number of a batch that the store has refused, because readers may be waiting for it.
 func (fl *follower) skip(core *Core) { fl.emptyBatch(core).publish() }
 
 func (fl *follower) emptyBatch(core *Core) *followedBatch {
@@ -134,7 +134,7 @@ func (fl *follower) view(wallMs int64) *View {
 	return &View{core: c, reader: s, state: state, number: state.number, wallMs: wallMs, own: s}
 }
 
-// mark asks the machine that runs the system fabric for a mark: a log entry that only depends on what it has applied (see Mark).
+// mark asks the machine that runs the system fabric for a mark: a log entry without data that depends on all applied entries (see Mark).
 // That machine writes none if only marks have arrived, which a freshly loaded core cannot know. So one successful call is enough
 // until further entries arrive.
 func (fl *follower) mark(ctx context.Context) error {

@@ -14,7 +14,7 @@ import (
 
 // Followers are the followed fabrics of one store. A followed fabric is read-only: another machine runs it, and its batches
 // reach this store already durable. Its writes fail with ReadOnly, and it never tells peers up to which time its log is complete. It does
-// not wake readers of streams, and cannot decide about strong documents. Once it is closed or has failed, new reads fail too.
+// not wake readers of streams, and refuses linearizable (strong) reads. Once it is closed or has failed, new reads fail too.
 //
 // The zero value is usable.
 type Followers struct {
@@ -22,7 +22,7 @@ type Followers struct {
 	byNumber map[uint32][]*follower
 }
 
-// followedTailBytes is small because the records of a followed fabric hold nothing that the store lacks.
+// followedTailBytes limits the changelog in memory. It is small because the records of a followed fabric hold nothing that the store lacks.
 const followedTailBytes = 64 << 10
 
 // Open opens a followed fabric. It may be called during Apply. Fabric.Close ends the following.
@@ -152,7 +152,8 @@ func overlaps(op kv.Operation, prefix []byte) bool {
 	return bytes.Compare(op.Value, prefix) > 0 && bytes.Compare(op.Key, layout.End(prefix)) < 0
 }
 
-// Mark makes the log of a running system fabric depend on all that it has applied. It answers Config.Mark of another machine.
+// Mark makes the local log of the system fabric (_system) depend on all entries applied here, by writing an entry without data if necessary.
+// The machine that runs that fabric calls it to answer Config.Mark of another machine.
 func Mark(ctx context.Context, system *Fabric) error {
 	if fl := system.pipeline.follower; fl != nil {
 		return fl.refusal()

@@ -9,9 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Frontier shortens a session's vector to the newest local entries on which no other entry depends. Entries are applied in
-// causal order, so a location that has these has everything that is here. The result may include very recent entries. A vector
-// that this location does not cover is returned unchanged.
+// Frontier shortens a session's vector to those entries applied here on which no other entry depends. Entries are applied in
+// causal order, so a location that has these has everything that is here. The result may include entries that the session has not seen.
+// A vector that this location does not cover is returned unchanged.
 func (c *Core) Frontier(seen clock.Vector) clock.Vector {
 	d := c.durable.Load()
 	if !withClosed(d.vector, d.members, true).Dominates(seen) {
@@ -39,7 +39,7 @@ func (c *Core) Frontier(seen clock.Vector) clock.Vector {
 const minFrontierMembers = 25
 
 // mayBeLost reports whether a session may be told that an entry which it has seen is lost. With a frontier, the entry also
-// stands for its dependencies, which may still be in transit until the watermark has passed it.
+// stands for its dependencies, which may still be in transit until the watermark (Fabric.Watermark) has passed the entry.
 func mayBeLost(members member.Table, row clock.Row, watermark clock.Time) bool {
 	return len(members.Members()) < minFrontierMembers || row.Time <= watermark
 }

@@ -26,8 +26,8 @@ const (
 
 // wait returns when the next group should begin. Only the sequencing goroutine calls it.
 func (g *groupCommitDelay) wait(q *requestQueue, monotonic func() time.Duration) {
-	g.busy -= (g.busy + 31) / 32
-	// A wake-up that came too late for the last group ends the first nap.
+	g.busy -= (g.busy + 31) / 32 // decays by 1/32 per group, rounded up
+	// A wake-up that came too late for the last group can end the first nap early, so there may be a second.
 	for naps := 0; naps < 2 && !g.enough(q.len(), monotonic()-g.began); naps++ {
 		g.awaited.Store(int64(g.targetSize()))
 		if q.len() < g.targetSize() { // the last request may have queued before awaited was set

@@ -14,13 +14,14 @@ import (
 const homeScanLimit = 1000
 
 // HomeLocations lists the locations that may be the home of a document of a strong collection, as far as this location knows.
-// Until the strong declaration is active, every member may write.
+// Until the strong declaration is active (see Collection.Active), every member may write.
 func (ps *Promises) HomeLocations(coll *Collection) ([]clock.Origin, error) {
 	v := ps.fabric.View()
 	defer func() { _ = v.Close() }()
 	owners := &v.core.promises.owners
 	found, count := []clock.Origin{owners.successor(coll.Promises.Owner)}, 0
 	if _, ok := v.Collection(OwnersCollection); ok {
+		// owners.go describes these keys.
 		prefix := "t:" + resource{collection: coll}.name()
 		prefix = prefix[:strings.LastIndexByte(prefix, ':')+1] // without kind and hash
 		err := v.Each(OwnersCollection, prefix, false, func(d Document) bool {

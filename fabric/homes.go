@@ -37,7 +37,7 @@ func (ps *Promises) MoveHome(ctx context.Context, collection, key, location stri
 
 // Homes counts the homes of a strong collection's documents by location.
 type Homes struct {
-	// Owner is the home of all documents that were never written elsewhere.
+	// Owner is the home of all documents whose home was never transferred.
 	Owner clock.Origin
 	// Given counts the transferred homes: of documents, or with HomeCollection of the whole collection.
 	Given map[clock.Origin]int

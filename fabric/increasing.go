@@ -14,9 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An increasing field refuses writes that do not raise it, merges concurrent writes by maximum, and can be sealed. Every raise
-// with a stamp before the earliest seal counts, wherever it was written. The value is final when no such write and no earlier
-// seal can still arrive.
+// An increasing field refuses writes that do not raise it, merges concurrent writes by maximum, and can be sealed
+// (closed to further writes). Every raise with a stamp before the earliest seal counts, wherever it was written.
+// The value is final when no such write and no earlier seal can still arrive.
 
 // The failures of writes to increasing fields.
 const (
@@ -163,7 +163,7 @@ func (v *View) Increase(collection, key, name string) (Increase, error) {
 	view := doc.HiddenView(c.CRDT) // the record says whether the document is there
 	out.Value, out.Present = view.At(path)
 	if seal, sealed := doc.Sealed(path); sealed {
-		// The state is older than the reader's snapshot, so the snapshot has everything up to its watermark.
+		// v.state is no newer than the view's snapshot, so the snapshot has the writes of all locations up to v.state.watermark.
 		out.Sealed, out.Final = seal.At, seal.Stamp.IsZero() || seal.At <= v.state.watermark
 	}
 	return out, nil

@@ -27,14 +27,14 @@ type indexBuild struct {
 	work  *sequencer.Prepared
 }
 
-// scan does one round, and returns the progress after it. Its next key is nil at the end of the collection.
+// scan does one round, and returns the progress after it. The result's next key is nil at the end of the collection.
 func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 	it, err := b.core.db.Scan(from.next, end)
 	if err != nil {
 		return from, err
 	}
 	defer func() { _ = it.Close() }()
-	// Only a long build gains enough from longer rounds.
+	// Rounds grow with the documents already indexed: only a long build gains enough to justify delaying commits longer.
 	limit := from.documents + min(max(from.documents/16, upkeepChunk), buildRoundDocuments)
 	to := filling{documents: from.documents}
 	for size := 0; to.next == nil && it.Next(); {
@@ -72,7 +72,7 @@ func (b indexBuild) add(dkey, record []byte) (err error) {
 	} else if doc, err = value.Parse(text, storedLimits); err != nil { // a lazy shape would be parsed at each access
 		return corrupt(dkey, err)
 	}
-	const spaceLen = layout.PrefixLen + 5
+	const spaceLen = layout.PrefixLen + 5 // plus the byte of the key space and the number of the collection or index
 	key := string(dkey[spaceLen:])
 	for _, entry := range index.Entries(b.index, doc, key) {
 		space := b.core.keys.IndexSpace(make([]byte, 0, spaceLen+len(entry)), b.index.Number)

@@ -17,7 +17,7 @@ func DestroyReplicated(db kv.DB, number uint32) (kv.Pending, error) {
 	if err := t.begin(db, number, 0, interrupted); err != nil {
 		return nil, err
 	}
-	t.mark = SnapshotMark{} // the next incarnation needs no log entry of the previous one
+	t.mark = SnapshotMark{} // the location joins again as a new member, and needs none of its old log entries
 	batch := db.NewBatch()
 	t.clear(batch, layout.Prefix(number))
 	batch.Set(keys.State(layout.StatePartial), t.append(nil))

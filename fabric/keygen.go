@@ -105,8 +105,8 @@ func (f *Fabric) NewKey(collection string) (string, error) {
 	return key, nil
 }
 
-// generateStrongKeys chooses the keys of new strong documents in advance. A commit is prepared again once this location has acquired
-// ownership of a key. With a new key in each attempt, it would never own the key that it writes.
+// generateStrongKeys chooses the keys of new strong documents in advance. Only the location that owns such a key may write it,
+// and a commit is prepared again after acquiring ownership. With a new key in each attempt, it would never own the key that it writes.
 func (t *Transaction) generateStrongKeys(f *Fabric) {
 	cloned := false
 	for i := range t.Writes {

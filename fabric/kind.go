@@ -51,7 +51,7 @@ const (
 	ofSchema       capability = iota // a JSON Schema
 	ofDeclarations                   // merge rules for fields
 	ofIndexes
-	ofPromises
+	ofPromises   // declared constraints (schema.Promises)
 	ofReferrers  // references from other collections to this one
 	ofTruncation // truncation within a transaction
 	ofEvents     // a stream of the collection's changes

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// RecordWrite stores a record as part of a Transaction. A record is a raw key and value for the state of stream readers, where
-// the readers exceed the limit on positions (PositionWrite) and their state changes too often for documents.
+// RecordWrite stores a record as part of a Transaction. A record is a raw key and value for the state of stream readers.
+// It serves readers that are too many for positions (PositionWrite), and whose state changes too often for documents.
 // Like positions, records are not logged, stay at this location, survive a snapshot and are part of backups.
 //
 // The caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are those of HoldKey. A transaction
@@ -63,7 +63,7 @@ func (ss *Streams) Numbering(stream *Collection) uint32 {
 	return ss.core.line
 }
 
-// HoldKey returns the key of a hold: a record that protects a stream's batches from a number on against retention, as a stored position does.
+// HoldKey returns the key of a hold: a record that keeps retention from deleting batch number and all later ones, as a stored position does.
 // identity is the text of the stream's Identity. Holds sort by number, so retention reads only two of them, however many there are.
 func HoldKey(identity string, numbering uint32, number uint64, owner string) string {
 	return holdPrefix(identity) + string(layout.Long(layout.Number(nil, numbering), number)) + owner
@@ -71,7 +71,7 @@ func HoldKey(identity string, numbering uint32, number uint64, owner string) str
 
 func holdPrefix(identity string) string { return "\x00" + identity + "\x00" }
 
-// firstHeld returns the number of the first batch that a hold keeps. A hold of another numbering keeps all.
+// firstHeld returns the number of the first batch that a hold keeps. A hold from an earlier Numbering keeps all batches.
 func (ss *Streams) firstHeld(in *schema.Collection) (uint64, error) {
 	space := recordKey(ss.core.keys, holdPrefix(in.Identity().Text()))
 	it, err := ss.core.db.Scan(space, layout.End(space))
@@ -85,7 +85,7 @@ func (ss *Streams) firstHeld(in *schema.Collection) (uint64, error) {
 			break
 		}
 		hold := it.Key()[len(space):]
-		if len(hold) < 12 {
+		if len(hold) < 12 { // the numbering (4 bytes) and the batch number (8)
 			return 0, fmt.Errorf("the hold %x is too short: %w", it.Key(), kv.ErrCorrupt)
 		}
 		if binary.BigEndian.Uint32(hold) != ss.Numbering(in) {

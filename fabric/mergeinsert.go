@@ -15,7 +15,7 @@ func (m *merging) insertsWhole(d *writing, ops []crdt.Op) bool {
 	return !truncated && !d.collection.Linked() && d.collection.CRDT.Empty()
 }
 
-// insertWhole stores a document for which insertsWhole holds as a local insert would, without a merge state.
+// insertWhole stores a document without merge metadata, as a local insert would. The caller has checked insertsWhole.
 func (m *merging) insertWhole(d *writing, content value.Value) error {
 	record, stampAt := codec.AppendUniformDocument(make([]byte, 0, 32+textSize(content)), content)
 	codec.PatchStamp(record, stampAt, m.entry.Stamp)

@@ -18,8 +18,8 @@ import (
 )
 
 // OrderedReader delivers the transactions of all locations in stamp order, which is the same at every location. It delivers a
-// transaction once the watermark has passed it, so that no earlier one can arrive, and every member has it, so that it cannot
-// be lost. The feed therefore waits while a member is unreachable. It reads the logs and not the changelog, so it omits local
+// transaction once no earlier one can arrive (Fabric.Watermark has passed it) and it cannot be lost (every member
+// has it). The feed therefore waits while a member is unreachable. It reads the logs and not the changelog, so it omits local
 // collections and expiry.
 //
 // It is not safe for concurrent use.
@@ -102,8 +102,8 @@ func ordered(currentCore func() *Core, since, collection string) (*OrderedReader
 	return out, nil
 }
 
-// orderedNow returns a position before which no entry can still arrive. After a start the watermark is unknown; each log then
-// continues after its local end, and no earlier than its location joined.
+// orderedNow returns a position before which no entry can still arrive. After a start the watermark is unknown; the position then
+// follows from the logs: a member's next entry is later than its last one here, and no earlier than its join.
 func (c logMerger) orderedNow() clock.Stamp {
 	state, durable := c.state.Load(), c.durable.Load()
 	lowest := clock.MaxTime
@@ -256,7 +256,7 @@ func (c logMerger) logsBetween(at clock.Stamp, until clock.Time) (logs []*ordere
 	durable := c.durable.Load()
 	ends := durable.vector.Clone()
 	for _, m := range durable.members.Members() {
-		ends.Raise(m.Origin, m.End) // the vector omits closed incarnations
+		ends.Raise(m.Origin, m.End) // the vector omits members that have left or were evicted
 	}
 	for _, row := range ends {
 		from := at.Time

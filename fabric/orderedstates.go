@@ -8,13 +8,13 @@ import (
 )
 
 // IncludeStates makes the reader fill in FeedChange.Before and After, while the changelog has the transaction in memory. They are
-// the states around the transaction in the order of this location, and both are empty if it changed nothing here.
+// the document before and after this location applied the transaction, and both are empty if it changed nothing here.
 func (f *OrderedReader) IncludeStates() { f.states = &tailIndex{} }
 
 // tailIndex finds transactions by stamp in the part of the changelog that is in memory. Stamps must be requested in ascending order.
 type tailIndex struct {
 	tail      *changelog.Tail
-	read      uint64 // the records up to this order are indexed
+	read      uint64 // the records up to this Record.Order are indexed
 	positions map[clock.Stamp]tailPosition
 	pruneAt   int // the size of positions at which stale entries are removed
 }
@@ -90,7 +90,7 @@ func (x *tailIndex) addStates(c *Core, stamp clock.Stamp, changes []FeedChange) 
 	schema := c.state.Load().schema
 	for i := range changes {
 		ch := &changes[i]
-		if coll, ok := schema.Collection(ch.Collection); ok && coll.Local { // the changelog omits a shadowed collection
+		if coll, ok := schema.Collection(ch.Collection); ok && coll.Local { // the changelog omits a replicated collection that a local one hides
 			continue
 		}
 		ch.Before, ch.After = []byte{}, []byte{}

@@ -61,7 +61,8 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 	return writes, false, nil
 }
 
-// removedParent reports whether this location is responsible for an orphan because it removed the parent.
+// removedParent reports whether this location is responsible for an orphan because it removed the parent. If the remover has left
+// the fabric, the anchor (the member that decides on membership) is responsible.
 func (ps *Promises) removedParent(f *schema.ForeignKey, key string) (bool, error) {
 	c := ps.core
 	record, _, err := c.db.Get(c.keys.Document(nil, f.From.Number, key))

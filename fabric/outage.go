@@ -14,8 +14,8 @@ import (
 // Outage lists the members that are known not to answer this location. It can be wrong briefly, so it decides only how long a
 // request waits and which ownership request is served first, never who owns a resource.
 type Outage struct {
-	Unreachable []clock.Origin // no entries pass, neither directly nor by way of other locations
-	Silent      []clock.Origin // members that cannot confirm that the copy here is fresh; includes the unreachable ones
+	Unreachable []clock.Origin // members with which no log entries are exchanged, even through other locations
+	Silent      []clock.Origin // members that cannot confirm that this location has all their writes; includes the unreachable ones
 }
 
 // The causes with which a wait for other locations ends before its deadline.
@@ -92,7 +92,7 @@ func (p *commitPipeline) cancelWhen(ctx context.Context, check func() error) (_ 
 	return ctx, func() { cancel(nil) }
 }
 
-// WhileHomesAnswer returns the context for a wait until homes confirm that the local copy is fresh. An empty list means all
+// WhileHomesAnswer returns the context for a wait until homes confirm that this location has all their writes. An empty list means all
 // members. The context ends with the cause ErrUnreachable or ErrInherited when that cannot happen. The caller must call stop.
 func (ps *Promises) WhileHomesAnswer(ctx context.Context, homes []clock.Origin) (_ context.Context, stop func()) {
 	f := ps.fabric

@@ -26,6 +26,8 @@ import (
 //	a:REQUEST  {"at": ORIGIN, "age": TIME, "until": MS, "things": [RESOURCE, ...]}  an ownership request
 //	h:ORIGIN   {"to": ORIGIN}  the successor of a closed incarnation
 //
+// An ORIGIN is the number of an incarnation: one period of a location's membership. It is closed when the location leaves or is evicted.
+//
 // Three rules give each resource at most one owner, without leases, votes or clocks.
 //
 //  1. Only the owner transfers a resource, by an entry in its own log, and it stops using the resource with that entry. The new
@@ -133,9 +135,9 @@ func (o *ownershipTable) isLive(key string) bool {
 // ownershipRequest is a location's request for resources and escrow.
 type ownershipRequest struct {
 	key       string
-	at        clock.Origin
-	age       uint64 // the oldest is served first
-	until     int64  // wall time in milliseconds at which the requester stops waiting
+	at        clock.Origin // the requester
+	age       uint64       // the oldest is served first
+	until     int64        // wall time in milliseconds at which the requester stops waiting
 	resources []string
 	escrow    []escrowRequest // see escrowtransfer.go
 }
@@ -270,7 +272,7 @@ func (o *ownershipTable) openRequests() []ownershipRequest {
 	return out
 }
 
-// successor returns the origin that decides in place of another: the origin itself, or the last of its chain of successors.
+// successor returns the origin that now holds an origin's resources: the last in its chain of successors, or itself if it has none.
 func (o *ownershipTable) successor(origin clock.Origin) clock.Origin {
 	o.mu.Lock()
 	defer o.mu.Unlock()

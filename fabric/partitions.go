@@ -20,7 +20,7 @@ import (
 //	d:STREAM:SUBSCRIPTION {"id": ID, "slices": N, "start": CHECKPOINT, ...}
 //	s:ID:PARTITION        {"term": TERM, "reached": CHECKPOINT, "state": STATE, "final": true}
 //
-// The first is a declaration with N partitions, or with one for each origin (incarnation of a location) if N is 0. The second is a
+// The first declares a subscription with N partitions, or with one for each origin (incarnation of a location) if N is 0. The second is a
 // partition; without it the partition is at the declaration's start. STREAM is Collection.ID. CHECKPOINT and STATE, the state of a
 // pipeline, are in base64. A location takes over a partition by writing a new term, which makes it the home. It advances the
 // partition only while it is the home and the term is unchanged, so it never undoes the work of another location.
@@ -204,8 +204,8 @@ type globalSubscription struct {
 	skipped     uint64                // messages that this location has deleted before they were handled
 }
 
-// skippedKey returns the key of the local count of messages that a global subscription has missed. No position can have this
-// name.
+// skippedKey returns the key of the local count of messages that a global subscription has missed. The zero byte sets it apart
+// from the names of reader positions, which share the prefix.
 func skippedKey(c *Core, stream *schema.Collection, id string) []byte {
 	return append(positionsOf(c.keys, layout.StateSkipped, stream.Identity()), "\x00"+id...)
 }
@@ -302,7 +302,7 @@ func eachStored(c *Core, coll *schema.Collection, prefix string, visit func(rest
 }
 
 // advancesPartition reports whether a transaction has handled messages of a global subscription. They are delivered again after
-// an eviction, so the transaction must not be recommitted.
+// an eviction, so the transaction must not be replayed by Recommit.
 func advancesPartition(changes []codec.Change) bool {
 	for i := range changes {
 		if changes[i].Kind == codec.Cells || changes[i].Kind == codec.Document && changes[i].Collection == PartitionsCollection && strings.HasPrefix(changes[i].Key, "s:") {

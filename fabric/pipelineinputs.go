@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A pipeline has a global subscription of at most one stream. Its positions in other inputs hold back retention too, so the fabric reads them.
-// The member "starts" of its definition has the first positions, and each of its states begins with the current ones:
+// A pipeline (a stream processing job) reads at most one stream through a global subscription (see PartitionsCollection).
+// Its positions in other inputs hold back retention too, so the fabric reads them.
+// The field "starts" of its definition has the first positions, and the state of each partition begins with the current ones:
 //
 //	inputPositionsTag | number of streams | for each: Collection.ID, checkpoint, each after its length | the rest of the state
 
@@ -119,7 +120,7 @@ func (k *retentionRound) runsHere(definition value.Value) bool {
 	return locations == "" || slices.Contains(strings.Split(locations, ","), self.Name)
 }
 
-// eachIn is eachStored for a collection that may not exist. It parses only the members that visit reads, which are valid during the visit.
+// eachIn is eachStored for a collection that may not exist. It parses only the fields that visit reads, which are valid during the visit.
 func (k *retentionRound) eachIn(collection, prefix string, visit func(rest string, doc value.Value) error) error {
 	coll, exists := k.core.schema.Collection(collection)
 	if !exists {

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// placementCheck checks local writes to a placed collection, one whose rows are stored in regions. It refuses a row of another region,
-// and a row of a data subject (a person) that is moving or closed, that is, moved or erased.
+// placementCheck checks local writes to a placed collection, one whose rows are stored in regions (child fabrics at some of the locations).
+// It refuses a row of another region, and a row of a data subject (a person) that is moving between regions or is closed (moved or erased).
 // All writes pass the check, so a mistake in routing cannot store a row outside its region.
 type placementCheck struct {
 	core       *Core
@@ -80,7 +80,7 @@ func (c placementCheck) links(doc value.Value) (bad *Error) {
 	return bad
 }
 
-// checkPlacingField refuses a new document that contradicts its key, and a change of the placing field.
+// checkPlacingField refuses a new document that contradicts its key, and a change of the field that determines its region.
 func (d *writing) checkPlacingField(next value.Value) *Error {
 	placement := d.collection.Placement
 	if placement == nil || placement.Field() == "" || d.collection.Derived {

@@ -12,8 +12,8 @@ import (
 )
 
 // Reader positions are state records, keyed by the identity of their stream. Installing a snapshot renumbers collections and
-// batches but leaves positions alone. So a record holds the numbering under which it was written (StateLine), the first batch
-// that is still needed, and the data.
+// batches but leaves positions alone. So a record holds the numbering under which it was written (Core.line, 4 bytes), the first batch
+// that is still needed (8 bytes), and the reader's data.
 
 // positionsOf returns the key prefix of a stream's positions, or of their counts of skipped messages.
 func positionsOf(keys layout.Keys, letter byte, stream schema.Identity) []byte {

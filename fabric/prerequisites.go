@@ -31,8 +31,8 @@ func (p *commitPipeline) nextPrerequisite(t *Prepared, c *commitOptions) acquire
 	return nil
 }
 
-// maxLockWait limits the total time that one commit waits for the locks of other transactions. Then it proceeds and they may
-// lose again, because a long query must not block the writers of the keys that it reads.
+// maxLockWait limits the total time that one commit waits for the locks of other transactions. A long query must not block the
+// writers of the keys that it reads, so the commit then proceeds, even if the lock holders have to retry again.
 const maxLockWait = time.Second
 
 // requireLocks is the prerequisite that no older, retried transaction has locked a key that this one writes (package

@@ -19,7 +19,7 @@ type Promises struct {
 
 	activations  map[uint32]*activation // by collection number
 	orphanCursor []byte                 // the last index entry that OrphanRemovals has examined
-	// pendingEscrow maps each register that this location must confirm to the vector that has to be stable first.
+	// pendingEscrow maps each initial escrow that this location must confirm (confirmEscrow) to the vector that all members must reach first.
 	pendingEscrow map[schema.PendingEscrow]clock.Vector
 }
 

@@ -21,7 +21,7 @@ type Purge struct {
 
 	erasure Erasure
 	sweep   sweep
-	due     []string
+	due     []string // the subjects whose data this pass deletes
 	scans   []*sweepScan
 }
 
@@ -29,8 +29,8 @@ type Purge struct {
 // those that have moved, whose events subscribers may not have read yet.
 func (e Erasure) Sweep() *Purge { return &Purge{erasure: e} }
 
-// Purge returns a pass that also deletes tombstones and truncates (cuts) the log. The first pass for a subject notes where to cut, so all its
-// Removals must be applied here by then, also to materialized queries. Passes read little until the cut is due.
+// Purge returns a pass that also deletes tombstones and truncates (cuts) the log. The first pass for a subject notes where to cut, so the
+// subject's Removals must already be applied here, also to materialized queries. Passes read little until the cut is due.
 func (e Erasure) Purge() *Purge { return &Purge{erasure: e, sweep: sweep{final: true}} }
 
 // Run takes all steps of the pass, and returns when they are durable.
@@ -186,14 +186,14 @@ func (p *Purge) cutHistory() error {
 	return nil
 }
 
-// purgeMark is a local record of the log position up to which entries may hold a subject's data. It is taken twice: once the first
-// vector is stable, the entries that other members wrote concurrently are here too.
+// purgeMark is a local record of the log position up to which entries may hold a subject's data. It is taken twice: once all members
+// have reached the first vector, the entries that they wrote concurrently are here too.
 type purgeMark struct {
-	self   clock.Origin // the mark is void for another incarnation
+	self   clock.Origin // the mark is void once the location has rejoined under another origin
 	line   uint32       // Core.line; the mark is also void after a snapshot is installed
-	final  bool
+	final  bool         // the mark need not be taken again
 	atMs   int64
-	order  uint64
+	order  uint64 // the number of the last changelog record to delete
 	vector clock.Vector
 }
 

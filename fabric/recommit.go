@@ -19,7 +19,7 @@ import (
 //
 // A transaction is committed if every path that it wrote still holds the value that it saw. Where that value is unknown, the
 // document must be unchanged. Commutative operations (counters, sets, extremes), points and messages need only their document
-// or collection. The strong documents that it read must be unchanged.
+// or collection. The strong (single-writer) documents that it read must be unchanged.
 //
 // New collections and indexes are created again (redeclare). Other schema changes, membership changes and writes to system
 // collections are never recommitted. Neither are the effects of messages of a global subscription, which are delivered again.
@@ -31,7 +31,7 @@ type Recommit struct {
 	Own func(collection string) bool
 	// Dropped counts the documents, messages and points that were left out because their data subjects have moved or were erased.
 	Dropped int
-	// redone holds the documents that only this run has written since the old incarnation saw them. The value is the stamp of the
+	// redone holds the documents that only this Recommit has written since the old incarnation saw them. The value is the stamp of the
 	// newest such write.
 	redone map[documentID]clock.Stamp
 	// refused holds the documents that refused transactions wrote, and that later ones may have seen. The value is true if the
@@ -72,7 +72,8 @@ func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) 
 	return r.transaction(ctx, old)
 }
 
-// commitOrRefuse commits an old transaction again, or stores it among the conflicts if there is a refusal or one is found.
+// commitOrRefuse commits an old transaction again, or stores it among the conflicts if it is refused.
+// A non-empty refusal is the caller's reason to refuse it without an attempt.
 func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, refusal string) (RecommitOutcome, error) {
 	for attempt := 1; refusal == ""; attempt++ {
 		p, err := r.plan(old)
@@ -103,7 +104,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 // isTransient reports whether an error is caused by the state of a location and not by the transaction.
 func isTransient(code Code) bool {
 	return slices.Contains([]Code{Overloaded, ReadOnly, Closed, Failed, Timeout, UpgradeNeeded, HomeUnreachable, RightsUnreachable,
-		SubjectMoving, SubjectMoved, SubjectErased}, code) // the next attempt drops the writes to a closed subject
+		SubjectMoving, SubjectMoved, SubjectErased}, code) // the next attempt drops the writes to a moved or erased data subject
 }
 
 // unsentTransaction is a transaction of an ended incarnation that no other location received.
@@ -113,10 +114,10 @@ type unsentTransaction struct {
 	seen   clock.Vector // the part of its dependencies that the fabric still has
 	docs   []*unsentDocument
 	other  []codec.Change // Points, Messages and Truncate
-	client [][]byte       // idempotency records of clients, which begin with the hash of the key
+	client [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
 	schema []*unsentDocument
 	reads  []strongRead
-	shared bool // its documents were independent writes
+	shared bool // its documents were independent writes of a bulk request
 }
 
 // unsentDocument is the change that an unsentTransaction made to one document.
@@ -319,7 +320,7 @@ func (t *unsentTransaction) alreadyCommitted(v *View) (outcome RecommitOutcome, 
 	return RecommitSkipped, false, nil
 }
 
-// recordCommit records which documents only this run has changed since the old incarnation saw them.
+// recordCommit records which documents only this Recommit has changed since the old incarnation saw them.
 func (r *Recommit) recordCommit(p recommitPlan, stamp clock.Stamp) {
 	if r.redone == nil {
 		r.redone = map[documentID]clock.Stamp{}

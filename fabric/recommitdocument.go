@@ -113,7 +113,7 @@ func (d *documentReplay) at(doc value.Value, exists bool, path value.Path) (valu
 	return memberAt(doc, path)
 }
 
-// write returns the write that gives the document its state after the transaction, or none if it already has that state.
+// write returns the write that gives the document its state after the transaction, or none if it is absent and stays absent.
 func (d *documentReplay) write() ([]Write, error) {
 	w := NewWrite(Replace, d.collection.Name, d.key, d.next)
 	w.IfRev = d.rev

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Recommit must know which strong documents a transaction depended on, or it would commit write skew. The log record lists them in
+// Recommit must know which strong (single-writer) documents a transaction depended on, or it would commit write skew. The log record lists them in
 // its local part, which is never sent or applied, as one change of the document _owners/reads:
 //
 //	[[COLLECTION, GENERATION, KEY, DIGEST], ...]
@@ -61,7 +61,7 @@ func listsReads(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == readsKey && len(ch.Ops) == 1
 }
 
-// loggedReads extracts two changes from the local part of a log record: the list of reads and the mark of a shared commit.
+// loggedReads extracts two changes from the local part of a log record: the list of reads and the one that markShared adds.
 func loggedReads(local []byte) ([]codec.Change, error) {
 	changes, err := codec.DecodeChanges(local)
 	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !listsReads(&ch) && !marksShared(&ch) }), err

@@ -12,9 +12,9 @@ import (
 
 const notRepeated = "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted"
 
-// redeclare repeats a schema change that an ended incarnation had not replicated (see Recommit): a new collection or a new index. An existing one with
-// that name stays. Other changes are refused, because they affect what others have written since. Promises (declared constraints)
-// are refused too, because that incarnation owned them.
+// redeclare repeats a schema change that this location had not replicated when its membership ended (see Recommit): a new collection,
+// a new index or a setting (repeatSetting). An existing collection or index with that name stays. Other changes are refused, because they
+// affect what others have written since. Promises (declared constraints) are refused too, because they name the former member as their owner.
 func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {
 	for i := range d.ops {
 		op := &d.ops[i]
@@ -97,7 +97,7 @@ func (r *Recommit) redeclareAll(ctx context.Context, old *unsentTransaction) (Re
 	return RecommitDone, nil
 }
 
-// schemaConflicts returns a record for each collection whose schema the transaction changed.
+// schemaConflicts returns a record for each operation of the transaction on the schema.
 func (t *unsentTransaction) schemaConflicts() (out []ConflictRecord) {
 	for _, d := range t.schema {
 		name, _ := collectionNamed(d.key)

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The writes of a shared commit (bulk.go) are independent, so Recommit must not refuse all because of one. The log record says so
-// in its local part, as a change of the document _owners/shared.
+// A shared commit holds independent writes of a bulk request (bulk.go), so Recommit must not refuse all because of one. The log record
+// says so in its unreplicated part, as a change of the document _owners/shared.
 const sharedKey = "shared"
 
 func markShared(p *Prepared) {

@@ -38,8 +38,8 @@ func (l *groupLinks) add(c *Core, d *writing) {
 // maxCountedReferences limits how many references an error message counts.
 const maxCountedReferences = 100
 
-// enforceReferences checks the references of the changed documents and adds the consequences: a removed document that was retained disappears
-// with the last reference to it, and orphans (documents hidden because their parent is gone) reappear with their parent.
+// enforceReferences checks the references of the changed documents and adds the consequences: a removed document that references kept
+// visible disappears with the last of them, and orphans (documents hidden because their parent is gone) reappear with their parent.
 func (p *Prepared) enforceReferences(c *Core) error {
 	if !p.linked {
 		return nil
@@ -141,7 +141,7 @@ func stillReferenced(f *schema.ForeignKey, first string, count int) *Error {
 	return failure(StillReferenced, "%s/%s%s refer to it by %s: remove or change what refers to it first, or in the same transaction", f.From.Name, first, others, f.Name())
 }
 
-// overrule flips the visibility of the record and leaves its registers unchanged.
+// overrule flips the visibility of the record and leaves its CRDT state unchanged.
 func (n *visibilityNode) overrule() {
 	n.record = append([]byte(nil), n.old...)
 	codec.Overrule(n.record)
@@ -158,7 +158,7 @@ func (n *writing) changelogEntry(nowMs int64) changelog.Change {
 }
 
 // linkEffects maintains the records about references. The index entries of orphans have their own key space, and a document
-// that reappears loses the vector that was stored when it was hidden.
+// that reappears loses the vector that was stored while it was hidden (see canFoldRemoved).
 func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
 	if d.collection.Retains() && d.old != nil && !d.stored && d.exists {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: c.keys.Hidden(d.collection.Number, d.key)})
@@ -240,7 +240,7 @@ func (m *merging) merged(dkey []byte) *crdt.Document {
 }
 
 // canFoldRemoved reports whether a removed document of a referenced collection may lose its tombstone. Under the parent rule (see visibility), everything
-// that this location had applied when the document was hidden must be stable, or a reference that retains it could still
+// that this location had applied when the document was hidden must have reached all members, or a reference that retains it could still
 // arrive. Under the child rule its orphans must be gone, because the document names the location that removes them.
 func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 	stable := c.pub.foldable(d.collection)
@@ -262,7 +262,7 @@ func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 		}
 		return stable.Dominates(applied), nil
 	}
-	// The current vector is later than the one at the time of hiding, so the fold waits slightly longer than necessary.
+	// The current vector is later than the one at the time of hiding, so the tombstone stays slightly longer than necessary.
 	applied := c.seq.Vector()
 	if stable.Dominates(applied) {
 		return true, nil

@@ -11,10 +11,10 @@ import (
 type Report struct {
 	// Self, Line and Vector name the copy of the fabric and the entries for which Stable and Watermark hold.
 	Self      clock.Origin
-	Line      uint32
+	Line      uint32 // changes when a snapshot is installed
 	Vector    clock.Vector
-	Stable    clock.Vector
-	Watermark clock.Time
+	Stable    clock.Vector // the entries that every member has
+	Watermark clock.Time   // the entries of all members are applied up to this time
 
 	Counters        Counters
 	Arrivals        []Arrival
@@ -78,8 +78,8 @@ func Mirror(followed *Fabric, r Report) {
 	p.changed.fire() // a session may wait for the watermark
 }
 
-// adoptReport takes over the stable vector and the watermark once their entries are here. Earlier, a session would be told that
-// an entry which is still on its way cannot arrive.
+// adoptReport copies Stable and Watermark from the pending report once the entries of its Vector are here. If it did so earlier,
+// a session would be told that an entry which is still on its way cannot arrive.
 func (fl *follower) adoptReport(c *Core) {
 	r := fl.pendingReport
 	if r == nil || fl.ended != nil || r.Self != c.pub.self || r.Line != c.line || !c.pub.seen.Dominates(r.Vector) {

@@ -15,8 +15,8 @@ import (
 // that a successor has written since. So after a start it does not act as a home until another member has answered it. Members do
 // not answer an evicted location.
 
-// RejectedGate names the write refusal that applies once other members have rejected this incarnation. Strong reads fail as
-// well.
+// RejectedGate names the write refusal that applies once other members have rejected this location's membership.
+// Strong (linearizable) reads fail as well.
 const RejectedGate = "rejected"
 
 const (
@@ -102,7 +102,7 @@ func (p *commitPipeline) awaitMembership(ctx context.Context) error {
 	}
 }
 
-// rejection returns an error once other members have rejected this incarnation.
+// rejection returns an error once other members have rejected this location's membership.
 func (p *commitPipeline) rejection() error {
 	if p.gate.shown.Load() == nil {
 		return nil
