@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Bounded counters and the escrow (rights) of each origin are stored in the extension of a document's record, after its root node.
-// The flag 'counters' marks their presence, so the record of a document without them has no extra bytes.
+// Bounded counters are stored in the extension of a document's record, after its root node. Each has its escrow (rights): how far
+// each origin (incarnation of a location) may lower and raise it without coordination.
+// The flag recordCounters marks their presence, so the record of a document without them has no extra bytes.
 //
 //	counters: count | per counter the length of its path, the names in it, its value (varint), count of origins with rights
 //	rights:   origin (uvarint), or 0 and a stamp for the pending transaction | rights down (varint) | rights up (varint)

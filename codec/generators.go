@@ -9,8 +9,8 @@ import (
 
 // With hundreds of locations, most rows of the dependency vector change from one log entry to the next. Nearly all of these changes follow
 // from a few, because dependencies are transitive: an entry that depends on another also depends on all of that entry's dependencies. These
-// few entries are called its generators. A compact entry encodes only their rows. The receiver has applied the generators by then, and adds
-// their dependencies. Rows that are added or removed are always encoded.
+// few entries are called its generators. A compact entry encodes only their rows. The receiver applies the generators before the entry,
+// so it can add their dependencies. Rows that are added or removed are always encoded.
 
 // maxGenerators bounds the work of a receiver, which reads one vector per generator. An entry exceeds it when locations lag far behind
 // each other.

@@ -16,7 +16,7 @@ func (w *documentWriter) increasing(s *crdt.Slots) {
 	w.out = AppendUvarint(w.out, uint64(len(s.Seals)))
 	for _, x := range s.Seals {
 		w.stamp(x.Stamp)
-		if x.Stamp.IsZero() {
+		if x.Stamp.IsZero() { // compaction has cleared the stamp, and only the time is left
 			w.out = AppendUvarint(w.out, uint64(x.At))
 		}
 	}

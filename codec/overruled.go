@@ -1,6 +1,6 @@
 package codec
 
-// A declared reference between collections can override the visibility that a document's own registers give it.
+// A declared reference between collections can override whether a document is visible, which otherwise follows from its own writes.
 
 // RecordRetained reports whether the document is removed, but shown because others refer to it.
 func RecordRetained(record []byte) bool {

@@ -44,7 +44,7 @@ func (r Rights) Of(side Sides) int64 {
 // BoundedCounter is the state of a bounded counter.
 type BoundedCounter struct {
 	Path   value.Path
-	Sum    int64    // the value, in units of the scale
+	Sum    int64    // the value, in units of 10^-scale
 	Rights []Rights // sorted by origin; a transaction without a stamp has origin 0, as in Pending
 }
 

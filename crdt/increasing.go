@@ -13,7 +13,7 @@ import (
 //
 // A plain maximum keeps only the last candidate of each origin (incarnation of a location). That is not enough here: a seal that
 // has not arrived yet may fall between two candidates of one origin, so that only the earlier one counts. Every candidate is
-// therefore kept until it is stable, that is, until every location has it. Any seal that arrives afterwards is later than it, so
+// therefore kept until it is stable, that is, until every location has it. A seal that arrives afterwards cannot exclude it, so
 // only the best stable candidate is needed.
 
 // Seal closes an increasing field. Folding, which compacts stable history, removes its stamp but keeps its time.
@@ -66,8 +66,8 @@ func (m *merge) raise(n *Node) {
 	sortCandidates(s.Raises)
 }
 
-// seal adds a seal. All seals are kept until they are stable, because an insert in flight may have seen only the
-// earliest.
+// seal adds a seal. All seals are kept until they are stable, because an insert clears the seals that it has seen, and
+// one in flight may have seen only the earliest.
 func (m *merge) seal(n *Node) {
 	s := n.slots()
 	if m.refuseSealed(s) || slices.ContainsFunc(s.Seals, func(x Seal) bool { return x.Stamp == m.stamp }) {
@@ -142,6 +142,7 @@ func foldSeals(list []Seal, stable clock.Vector) []Seal {
 }
 
 // foldIncreasing moves the result into the register once everything at the node is stable. Only the time of the seal is kept.
+// It returns false, and changes nothing, if the children of the node must be folded first.
 func (n *Node) foldIncreasing(decl *declared) bool {
 	s := n.Slots
 	var rest *Slots

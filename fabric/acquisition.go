@@ -14,6 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A resource is the exclusive right to write strong (single-writer) documents or to take a unique value. Escrow is a location's share of
+// a bounded counter. Locations request and grant both by writing documents of OwnersCollection: "a:" begins the key of a request,
+// "t:" that of a resource's owner, and "h:" that of a successor. A successor inherits from a closed incarnation, which is a member
+// that has left or was evicted.
+
 // PrepareGrants prepares the commit that grants this location's resources and escrow to the oldest requests. At the anchor, the
 // member that decides on membership, it also names the successors of closed incarnations. The result is empty when there is
 // nothing to do.
@@ -81,7 +86,7 @@ func (c constraintCheck) grant(to clock.Origin, name string) error {
 	return c.writeOwners("t:"+name, ownerDocument(to))
 }
 
-// releaseUnused returns unique values that no request needs any more, because they arrived too late or before a crash.
+// releaseUnused gives back the unique values that no request needs any more, because they were granted too late or just before a crash.
 func (c constraintCheck) releaseUnused(requested map[string]bool) error {
 	for _, name := range c.promises.owners.reservedValues() {
 		t, ok := parseResource(c.p.schema, name)
@@ -102,6 +107,7 @@ func (c constraintCheck) releaseUnused(requested map[string]bool) error {
 // abandonedAfterMs is how long after its deadline a request counts as abandoned, for example after a crash of its location.
 const abandonedAfterMs = 30_000
 
+// removeAbandoned removes a request that is abandoned, or whose requester is closed. Only the anchor does so.
 func (c constraintCheck) removeAbandoned(a ownershipRequest, wallMs int64) error {
 	if c.p.seen.members.Anchor() != c.p.seen.self || a.until+abandonedAfterMs > wallMs && c.p.seen.members.StateOf(a.at) != member.Closed {
 		return nil
@@ -143,8 +149,8 @@ type Acquisition struct {
 // Requested reports whether a request exists that must be withdrawn in the end.
 func (a *Acquisition) Requested() bool { return a.key != "" }
 
-// Need adds what a transaction needs, and reports whether the request must be written again. The requester waits up to the deadline
-// until, in Unix milliseconds.
+// Need adds what a transaction needs, and reports whether the request must be written again. The parameter until is the
+// requester's deadline, in Unix milliseconds.
 func (a *Acquisition) Need(t *Prepared, until int64) (write bool) {
 	if a.documents == nil {
 		a.documents = map[string]string{}
@@ -202,7 +208,7 @@ func (a *Acquisition) missingResources(core *Core) ([]neededResource, error) {
 }
 
 // Conclude withdraws the request as part of a transaction. Unused unique values and the homes of absent documents return to
-// their default owner.
+// their default owner, schema.Promises.Owner.
 func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
 	c := constraintCheck{core, p}
 	for _, name := range a.resources {

@@ -16,7 +16,7 @@ import (
 
 // A location enforces a promise (a constraint that a collection declares) as soon as it applies the declaration. The promise
 // becomes active later, when no write that ignored it can still arrive and no document violates it. The location that declared it
-// (or its successor) decides this in three steps and records it in the schema document (schema.Activation).
+// (or its successor, if it has left) decides this in three steps and records it in the schema document (schema.Activation).
 //
 //  1. It waits until every member has applied the declaration. It then has all writes that ignored the promise.
 //  2. It waits until every member has those writes too. Before that, a valid write could be concurrent with an invalid one, and
@@ -27,7 +27,7 @@ import (
 // restart.
 type activation struct {
 	pending   map[string]uint64 // maps the name of each promise to the number of its declaration
-	declared  clock.Vector      // step 1 ends when this vector is stable
+	declared  clock.Vector      // step 1 ends when this vector is stable: every member has applied it
 	converged clock.Vector      // step 2 ends when this vector is stable; nil during step 1
 	inspect   map[string]inspection
 	cursor    string // key of the last scanned document

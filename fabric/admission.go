@@ -20,7 +20,7 @@ func newAdmission(queueLimit int) *Admission {
 	return &Admission{room: make(semaphore, queueLimit), bulkLane: make(semaphore, 1), throttled: make(semaphore, queueLimit)}
 }
 
-// bulkPuts is the number of written keys from which a chunk of a bulk request counts as bulk work.
+// bulkPuts is the minimum number of written keys for which a chunk of a bulk request counts as bulk work, which yields to other commits.
 const bulkPuts = 256
 
 // Check fails with Overloaded while the commit queue is full.

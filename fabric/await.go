@@ -20,10 +20,12 @@ type RecallResult struct {
 
 // Recall compares a session's vector with the durable local state, without waiting.
 //
-// A row of the vector can be ahead of this location for four reasons. Its entry is in transit: the session waits. Its incarnation
-// was closed with an earlier end: the entry is reported as lost. The row predates the fabric, which was dropped and created again:
-// it is ignored. Or the watermark has passed it, so the entry cannot arrive: it belongs to an earlier fabric, or to an incarnation
-// that a backup does not know.
+// A row of the vector can be ahead of this location for four reasons:
+//   - Its log entry is in transit. The session waits.
+//   - Its location has left or was evicted (member.Closed), and that log ends before the entry. The entry is reported as lost.
+//   - The row predates the fabric, which was dropped and created again. The row is ignored.
+//   - Fabric.Watermark has passed the row, so the entry cannot arrive. It belongs to an earlier fabric, or to a member that is
+//     missing from a restored backup.
 func (c *Core) Recall(v clock.Vector) RecallResult {
 	watermark := c.state.Load().watermark // read first, so that the vector below covers it
 	durable := c.durable.Load()

@@ -97,11 +97,11 @@ type sharedCommit struct {
 	all      Prepared // all parts combined
 	parts    []part
 	outcomes []Outcome
-	tried    int
-	size     int
-	remote   bool
+	tried    int                 // as in ChunkReceipt
+	size     int                 // bytes that count against maxSharedBytes
+	remote   bool                // as in ChunkReceipt
 	changed  map[uint64]struct{} // hashes of the keys that earlier writes change, deferred ones included
-	frees    bool                // an earlier write is deferred or changes a stored document, so it may free a value or a reference
+	frees    bool                // an earlier write is deferred or changes a stored document, so it may free a unique value or a reference
 
 	// The remaining fields serve idempotency; see bulkrecords.go.
 	perItem     bool   // each write gets a record of its own
@@ -115,7 +115,7 @@ type part struct {
 	write      int // index in the chunk
 	result     pendingResult
 	request    uint64 // the write's requestHash; set only if the chunk has an idempotency key
-	aliveUntil int64
+	aliveUntil int64  // Unix milliseconds at which something that it read expires; 0 for never
 	end        extent // the extent of sharedCommit.all after this part was added
 	stale      bool
 }

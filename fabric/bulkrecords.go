@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
 
-// A shared commit stores one idempotency record for all its writes. The records of a chunk are numbered from zero, and a retry of
+// A shared commit (sharedCommit) stores one idempotency record for all its writes. The records of a chunk are numbered from zero, and a retry of
 // the request reads them all. They have the format of other records (records.go), and the old revision of each result begins with
 // the position of the write in its chunk (2 bytes) and its requestHash (8 bytes). A write that is in no record was refused,
 // deferred or changed nothing, and a retry evaluates it again.
@@ -46,7 +46,7 @@ func (f *Fabric) ReplayChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 }
 
 // replayFromChunk answers a transaction under an ItemKey from the records of its chunk. Another attempt of the request may commit the
-// item with others at any time before this one is sequenced, so the transaction also depends on the absence of the next record.
+// item with others at any time before the transaction is sequenced, so the transaction also depends on the absence of the next record.
 func replayFromChunk(c *Core, p *Prepared, t *Transaction) (done bool, err error) {
 	at := strings.LastIndexByte(t.Idempotency, '#')
 	if at <= 0 || len(t.Writes) != 1 || t.interactive {
@@ -189,7 +189,7 @@ func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
 	}
 }
 
-// noteSingle extends the time until which records of single writes may exist. The sequencer calls it when it stores such a record.
+// noteSingle raises Core.singlesUntil to the expiry of a record of a single write. The sequencer calls it when it stores such a record.
 func noteSingle(c *Core, until int64) { c.singlesUntil.Store(max(c.singlesUntil.Load(), until)) }
 
 // loadSingles sets Core.singlesUntil to the latest expiry in the store, because any stored record may belong to a single write.

@@ -10,10 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Predicate is a compiled check. It is safe for concurrent use.
+// Predicate is a compiled check constraint. It is safe for concurrent use.
 type Predicate struct {
 	Fields []value.Path // the fields that the check reads
-	// Holds reports whether a document fulfils the check. It is true while a field is missing.
+	// Holds reports whether a document fulfils the check. A document that lacks one of the fields passes.
 	Holds func(doc value.Value) bool
 }
 

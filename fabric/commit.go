@@ -16,7 +16,8 @@ import (
 // conflict.
 const inOrderAfter = 2
 
-// ceilingAttempts bounds how often a commit waits for a renewal of the clock's ceiling, the durable upper bound of its stamps.
+// ceilingAttempts bounds how often a commit waits for the clock's ceiling to be raised. The ceiling is a time on disk that no stamp
+// may exceed, so that stamps do not go backwards after a restart.
 const ceilingAttempts = 4
 
 // commitOptions specifies how a transaction is committed, and tracks its waits across attempts.
@@ -26,7 +27,7 @@ type commitOptions struct {
 	lock           *lockqueue.Lock // set for a transaction that is retried
 	age            uint64          // position in the lock queue; 0 before the first wait
 	caughtUp       bool            // this location has applied what the others had committed when the transaction arrived
-	escrowDeadline time.Duration   // monotonic; 0 before the first wait for escrow
+	escrowDeadline time.Duration   // monotonic; 0 before the first wait for escrow (a share of a bounded counter)
 	lockDeadline   time.Duration   // monotonic; 0 before the first wait for locks
 	acquisition    *Acquisition    // nil if the commit needs nothing from other locations
 	// divisible means that preparing again under the sequencer's lock only drops the stale writes, which is cheap.
@@ -86,7 +87,8 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			r.prepare = prepare
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
-		// The sequencer has raised the ceiling. The request is resubmitted as it is: the new ceiling could pass while a large one is prepared again.
+		// The sequencer has raised the ceiling. The request is resubmitted as it is: preparing a large one again could take so long
+		// that the clock passes the new ceiling too.
 		for n := 0; errors.Is(err, clock.ErrCeiling) && n < ceilingAttempts; n++ {
 			stamp, err = p.submit(ctx, r, c.turn)
 		}

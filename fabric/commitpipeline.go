@@ -16,6 +16,7 @@ import (
 // commitPipeline brings the writes of one fabric from their callers to the disk. Callers prepare transactions on their own
 // goroutines and queue them; one goroutine sequences what has queued as a group; another one waits until the group is on
 // disk and answers the callers. It drives the core: nothing else calls the core's sequencing methods.
+// Code that holds the lock commitPipeline.sequencing is said to run on the sequencing side.
 //
 // Guarantees:
 //   - Order: one group is open at a time, and groups become durable in the order in which they were sequenced.
@@ -23,18 +24,18 @@ import (
 //     acknowledgements, which the transaction must ask for, and ErrStale, which promises nothing.
 //   - Answers: each request that enters the queue gets exactly one, also when the store fails or the pipeline closes.
 //   - Bounds: at most cfg.QueueLimit requests queue, and at most groupsInFlight groups are between sequencing and disk.
-//   - Priority: remote entries, upkeep and bulk work yield to other commits, and do not starve (package priority).
-//   - Failure: the first failed write or sync shuts the gate permanently. Requests that still wait get the reason.
+//   - Priority: remote entries, background maintenance and bulk work yield to other commits, and do not starve (package priority).
+//   - Failure: the first failed write or sync stops all writes permanently. Requests that still wait get the reason.
 //
 // Duties of the caller:
 //   - A function that prepares a transaction may run several times, the last time on the sequencing side.
-//   - Work on the sequencing side (group, exclusive, between) must not start other such work, which would deadlock.
+//   - Work on the sequencing side (group, exclusive, betweenGroups) must not start other such work, which would deadlock.
 type commitPipeline struct {
 	cfg Config
 	// precede runs before a transaction first enters the queue. It commits the entries of the system fabric on which the
 	// transaction depends.
 	precede func(context.Context) error
-	// follower is set in a followed fabric, which opens no groups.
+	// follower is set if another machine of the location runs the fabric. This machine then only reads, and opens no groups.
 	follower *follower
 
 	core       atomic.Pointer[Core]
@@ -96,7 +97,7 @@ const groupsInFlight = 2
 func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *commitPipeline {
 	slots := groupsInFlight
 	if cfg.ApplyWaits {
-		slots = 1 // a second group would hold the sequencing side, and with it the answers of the first
+		slots = 1 // a second group would hold the sequencing lock until it is durable, and delay the answers of the first
 	}
 	p := &commitPipeline{cfg: cfg, precede: precede, slots: make(chan struct{}, slots), groups: make(chan inFlight, groupsInFlight),
 		resumed: make(chan struct{}, 1), sequenced: make(chan struct{}), persisted: make(chan struct{})}
@@ -109,7 +110,7 @@ func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *c
 	return p
 }
 
-// close commits the queued requests and returns when they are durable. The caller has ended the gate.
+// close commits the queued requests and returns when they are durable. The caller has already made the gate refuse new writes.
 func (p *commitPipeline) close() {
 	p.withdrawals.Wait()
 	p.queue.close()
@@ -302,7 +303,7 @@ func (p *commitPipeline) order(core *Core, wall int64, list []*request) []ack {
 }
 
 // inOrder prepares a request against everything sequenced so far and sequences it, so it cannot conflict. It blocks all other
-// transactions, and is therefore reserved for requests that have lost several times.
+// transactions, and is therefore reserved for requests that have lost several conflicts or are cheap to prepare again (commitOptions.divisible).
 func (r *request) inOrder(core *Core, wall int64) (clock.Stamp, error) {
 	p, err := r.prepare(core, wall, true)
 	if err != nil {

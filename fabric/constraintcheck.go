@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Strong documents and unique values are enforced by ownership: one location at a time owns each, and only that location may write it.
+// Strong (linearizable) documents and unique values are enforced by ownership: one location at a time owns each, and only that location may write it.
 // The owner of a strong document is called its home. What was never transferred belongs to the default owner, schema.Promises.Owner.
 
 // neededResource is a resource that this location must own when the transaction is sequenced.
@@ -233,8 +233,8 @@ func uniqueValue(fields []string, doc value.Value) (key []byte, complete bool) {
 	return index.Prefix(values), true
 }
 
-// releaseResources adds the writes that release resources after use. A unique value returns to its default owner, which from
-// then on finds it in the documents. The home of a removed document returns as well.
+// releaseResources adds the writes that release resources after use. A unique value returns to its default owner, whose index
+// will show that the value is taken. The home of a removed document returns as well.
 func (c constraintCheck) releaseResources() error {
 	for _, n := range c.p.needs.resources {
 		switch release := n.kind == uniqueValueRight || n.document != "" && c.removes(&n); {
@@ -304,6 +304,7 @@ func ownerDocument(o clock.Origin) value.Value {
 }
 
 // writeOwners adds a write of _owners to the transaction. A null document is a removal.
+// The owner of a resource is stored under "t:" and the name of the resource.
 func (c constraintCheck) writeOwners(key string, doc value.Value) error {
 	coll, ok := c.p.schema.Collection(OwnersCollection)
 	if !ok {

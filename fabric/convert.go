@@ -13,12 +13,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Index entries of an older version are converted in place if package index can recognize them. Few of them differ, and a
+// Index entries of an older format are converted in place if package index can recognize them. Few entries differ between the formats, and a
 // unique index stays enforced during the conversion. Concurrent writes use the new format, so a scanned range stays converted and
 // an interrupted scan can start again.
 
 const (
-	// convertScan is how many entries one round of upkeep examines.
+	// convertScan is how many entries one round of upkeep (background maintenance) examines.
 	convertScan = 32 * upkeepChunk
 	// openSeeks limits the seeks in indexes while a fabric opens.
 	openSeeks = 10_000
@@ -109,7 +109,7 @@ func (c *Core) stored(coll *schema.Collection, key string, get func(key []byte) 
 	return doc, true, nil
 }
 
-// holder returns the key of the document that holds an entry of a unique index, or nil. Neighbouring integers collide in the
+// holder returns the key of the document that holds an entry of a unique index, or nil. Large neighbouring integers collide in the
 // older format, so an entry in that format is checked against its document.
 func (c *Core) holder(coll *schema.Collection, r reservation, get func(key []byte) ([]byte, error)) ([]byte, error) {
 	holder, err := get(r.key)
@@ -175,7 +175,8 @@ func (l *indexProbe) isCurrent(db kv.Reader, space []byte, fields int) (bool, er
 	return clean, it.Close()
 }
 
-// clean seeks to where outdated values would follow the prefix, then recurses into each value that is present.
+// clean reports whether the entries under a prefix are all current. It seeks to where outdated values of the next field would be,
+// then recurses into each value that is present. It returns false when the seeks run out.
 func (l *indexProbe) clean(prefix []byte, fields int) bool {
 	for _, r := range value.OffsetRanges() { // the key ranges of numbers too large for an exact float64
 		if l.seeks--; l.seeks < 0 || l.it.SeekGE(slices.Concat(prefix, r.Lower)) && bytes.Compare(l.it.Key(), slices.Concat(prefix, r.Upper)) < 0 {

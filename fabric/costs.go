@@ -11,9 +11,9 @@ import (
 type Cost struct {
 	Promise string       // a name such as strong or unique(email), or the path of a bounded counter
 	At      clock.Origin // the location that must be asked, or 0
-	Unique  bool         // only new values need the request
+	Unique  bool         // a unique key: At is asked only for a new value
 	Each    bool         // each document has its own home, the one location that may write it
-	Counter bool
+	Counter bool         // a bounded counter: Down and Up apply
 	// Down and Up are how far this location may lower and raise a bounded counter without coordination; null if unbounded.
 	Down, Up value.Value
 }

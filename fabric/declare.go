@@ -19,7 +19,7 @@ func (ps *Promises) Declare(strong, invariants *value.Value) (Declaration, error
 		return d, failure(BadArgument, "%v", err).from(err)
 	}
 	d.By, _ = f.Membership()
-	d.Number = f.cfg.Options.Random()>>12 | 1
+	d.Number = f.cfg.Options.Random()>>12 | 1 // never zero, and with 52 bits exact as a JSON number
 	return d, NameFields(&d, f.cfg.Options.Compile)
 }
 
@@ -177,7 +177,8 @@ func checkLastWriterWins(c *Collection, promise string, fields []string) error {
 	return nil
 }
 
-// checkReferences refuses references to missing collections, and chains that mix the two rules for concurrent removals.
+// checkReferences refuses references to missing collections, and chains that mix the two rules for concurrent removals
+// (schema.Reference.HideChild).
 func checkReferences(s *schema.Schema, c *Collection) error {
 	for _, r := range c.Promises.Reference {
 		to, exists := s.Collection(r.Collection)
@@ -197,8 +198,8 @@ func checkReferences(s *schema.Schema, c *Collection) error {
 	return checkChains(s, c)
 }
 
-// checkChains refuses chains of references whose links have different rules for concurrent removals. Only links that begin at
-// the collection are new.
+// checkChains refuses chains of references whose links have different rules for concurrent removals. It checks only the links
+// that begin at c, because no others can be new.
 func checkChains(s *schema.Schema, c *Collection) error {
 	for _, link := range c.Promises.Reference {
 		// Only these collections can have a reference that shares a collection with the link.

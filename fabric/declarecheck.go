@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CheckDeclaration refuses promises (declared constraints) that existing documents violate. Activation finds the violations that
-// are written later.
+// CheckDeclaration refuses promises (declared constraints) that existing documents violate. Promises.Activate finds the violations
+// that are written after this scan.
 func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *Declaration) error {
 	f := ps.fabric
 	coll, ok := f.Collection(collection)

@@ -9,9 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CopyDefinitions returns the schema change that copies the definitions of placed collections (whose rows are stored in regions) from
-// a parent fabric to a region or back. It writes only the settings that the destination lacks.
-// The change is one commit, so a reference arrives together with its target. Existing rows never make it fail: activation reports them.
+// CopyDefinitions returns the schema change that copies the definitions of placed collections from a parent fabric to a region or back.
+// A region is a child fabric that only some locations hold, and the rows of a placed collection are stored in regions.
+// The change writes only the settings that the destination lacks.
+// It is one commit, so a reference arrives together with its target. Existing rows never make it fail: Promises.Activate reports their violations.
 func CopyDefinitions(definitions []*schema.Definition) SchemaChange {
 	return func(s *schema.Schema) (writes []Write, _ error) {
 		for _, d := range definitions {
@@ -30,7 +31,7 @@ type schemaWrite struct {
 	write *Write
 
 	expels      *schema.Collection // whose expired documents the write must remove, or nil
-	needsOwners bool               // the write declares something that a location owns
+	needsOwners bool               // the write declares constraints or bounded counters, which need OwnersCollection
 }
 
 func (s *schemaWrite) prepare() error {
@@ -78,7 +79,8 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	s.write.Document, s.write.KeepNull = patch, false
 }
 
-// checkReferenceScope refuses a reference unless its target collection is stored in every region that stores the referring one, or neither is placed.
+// checkReferenceScope allows a reference between two collections without placement, or to a collection that is stored in every region
+// that stores the referring one.
 func checkReferenceScope(from, to *Collection, field string) error {
 	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
 	var sameScopes bool
@@ -97,8 +99,8 @@ func checkReferenceScope(from, to *Collection, field string) error {
 		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
 }
 
-// recreatePlaced repeats the creation of a placed collection, or its copy, that was lost unreplicated (see Recommit). A collection that
-// has taken the name in the parent stays.
+// recreatePlaced repeats the creation of a placed collection, or of its copy, after the commit was lost before it replicated (see Recommit).
+// It fails if another collection has taken the name in the parent.
 func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		parent := s
@@ -115,7 +117,7 @@ func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	}
 }
 
-// repeatSetting repeats a setting of a placed collection that was lost unreplicated, if it creates an index.
+// repeatSetting is like recreatePlaced for one lost setting of a placed collection. Only the creation of an index can be repeated.
 func repeatSetting(key, member string, text value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		index, missing := cmp.Or(s.Definition(key), &schema.Definition{}).Missing(member)

@@ -13,6 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A reference is a foreign key from a child document to its parent. If one location removes a parent while another adds a child, the merge
+// hides the child or keeps showing the parent (schema.Reference.HideChild). References therefore decide the visibility of documents.
+
 // referenceDeclaration validates a write of a schema document against the references.
 type referenceDeclaration struct {
 	core  *Core
@@ -176,7 +179,7 @@ func (d *referenceDeclaration) checkExisting(newKeys []*schema.ForeignKey) error
 			}
 			if parent == nil || codec.RecordHidden(parent) {
 				return failure(ReferenceMissing, "%s is %.100s here, and %s has no such document: change this document first, then declare the reference again", f.Name(), f.Value(doc), f.To.Name).
-					in(d.coll.Name, string(dkey[layout.PrefixLen+5:]))
+					in(d.coll.Name, string(dkey[layout.PrefixLen+5:])) // 5: the byte of the key space and the collection's number
 			}
 		}
 		return nil
@@ -225,8 +228,8 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 	return nil
 }
 
-// fillReferences fills the indexes of newly declared references in the open group commit, because visibility depends on them from then
-// on.
+// fillReferences fills the indexes of newly declared references in the open group commit, because the next commit needs them
+// to decide visibility.
 func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 	c := ps.core
 	for _, coll := range touched {

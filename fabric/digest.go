@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Digest computes the fabric's fingerprint at the given time, or at the watermark if that time is zero. It reads everything and
+// Digest computes the fabric's fingerprint at the given time, or at Fabric.Watermark if that time is zero. It reads everything and
 // ends early when ctx does.
 func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 	var v *View
@@ -38,9 +38,9 @@ func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 }
 
 // Digest computes the fingerprint of everything that locations share: the documents of replicated collections as they show at
-// the time, the schema documents, the stored index entries and replicated state tables. It is a sum, so it does not depend on order, on local numbers,
-// or on how much merge metadata is compacted. The view must be taken under the sequencer's lock. A time before the last purge of expired
-// documents is refused, because other locations may still have them.
+// the given time, the schema documents, the stored index entries and replicated state tables. It is a sum of hashes, and does not depend on order,
+// on the local numbers of collections and indexes, or on how much merge metadata is compacted. The view must be taken under the sequencer's lock.
+// A time before the last purge of expired documents is refused, because other locations may still have them.
 //
 // It reads the store each time. An incremental sum would be faster, but would describe what should have been stored, and the
 // digest exists to detect when the store differs.

@@ -160,6 +160,7 @@ func (documentKind) estimate(v *View, c *schema.Collection) (int64, error) {
 	if err != nil || !c.Expiring() {
 		return n, err
 	}
+	// The stored count includes the documents that have expired and are not deleted yet.
 	for _, space := range []byte{layout.Expiring, layout.Expired} {
 		lower := layout.Number(v.core.keys.Space(nil, space), c.Number)
 		upper := layout.Long(append([]byte(nil), lower...), uint64(v.wallMs)+1)
@@ -173,6 +174,7 @@ func (documentKind) estimate(v *View, c *schema.Collection) (int64, error) {
 func (documentKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, seen clock.Vector, _ *sequencer.Prepared) error {
 	c := m.core
 	return c.eachRecord(collection.Number, func(dkey, record []byte) error {
+		// The document's key follows the prefix, the byte of the key space and the collection's number (4 bytes).
 		d := &writing{collection: collection, key: string(dkey[layout.PrefixLen+5:]), dkey: dkey}
 		if err := d.before(record); err != nil {
 			return err

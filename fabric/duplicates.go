@@ -8,7 +8,7 @@ import (
 )
 
 // maxRememberedValues bounds the memory of the check that precedes the declaration of a unique key. Duplicates among later values are found
-// by the activation, which uses the index.
+// by Promises.Activate, which uses the index.
 const maxRememberedValues = 500_000
 
 // indexedDuplicates finds documents whose unique value the index lists under another key first. It keeps nothing in memory.

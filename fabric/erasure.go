@@ -21,14 +21,14 @@ const (
 	repliesCollection = "_functionreplies"
 )
 
-// Erasure deletes the data of some data subjects (persons) from a region. It identifies them by a hash, region.RecordKey, because
-// their names must be erased too.
+// Erasure deletes the data of some data subjects (persons) from a region, a child fabric that only some locations (its members) hold.
+// It identifies a subject by its record key, a hash (region.RecordKey), because the name must be erased too.
 //
 // Documents are removed by commits (Removals). Each member deletes everything else by itself, without a log entry (Sweep, Purge).
 // Digests do not depend on a member's progress.
 type Erasure struct {
-	Subjects []string
-	Now      bool // truncate the log at once, without waiting for its retention to pass
+	Subjects []string // record keys
+	Now      bool     // truncate the log at once, without waiting for its retention to pass
 	Records  []RecordEraser
 }
 
@@ -74,6 +74,7 @@ func (s *SubjectSet) OfDocumentKey(key string) string {
 }
 
 // UnescapedKey returns the data subject if the key is that of a retained message's document, and otherwise the key.
+// Such a key is percent-encoded with "=" in place of "%", so "=3A" is a colon; ":" stands for a slash.
 func (s Scope) UnescapedKey(key string) string {
 	if rest, ok := strings.CutPrefix(key, s.Region); ok && strings.HasPrefix(rest, "=3A") {
 		name, _, _ := strings.Cut(rest[len("=3A"):], "=3A")
@@ -192,7 +193,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 				return nil
 			case coll.Name == exportsCollection && records.state(subject) != SubjectErased,
 				coll.Name == timersCollection && records.state(subject) == SubjectMoved:
-				return nil // a move must not lose pending output, or a timer that was set after its check
+				return nil // a move must not lose pending output, or a timer that was set after the move checked for timers
 			case codec.RecordOrphaned(record):
 				w.Op = removeOrphanOp
 			case codec.RecordHidden(record):
@@ -211,7 +212,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 }
 
 // HasMessagesOrPoints reports whether a subject has data that cannot be moved to another region: messages in a placed stream, points, retained
-// messages or timers. Events do not count. It reads all placed streams and time series.
+// messages or timers. The change events of collections do not count. It reads all streams and time series that are placed in the region.
 func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	if writes, err := (Erasure{Subjects: e.Subjects}).UnplacedRemovals(v, 1); err != nil || len(writes) > 0 {
 		return err == nil, err

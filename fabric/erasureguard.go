@@ -81,8 +81,8 @@ func (r *subjectRecords) failure() *Error {
 	return failure(Failed, "reading the record of a data subject failed").from(r.err)
 }
 
-// A subscription can hold a message in memory while its subject is erased. A refusal would stop the subscription, so the dead
-// letter or parked copy that it makes later is left out of the commit.
+// A subscription can hold a message in memory while its subject is erased. It may later commit the message as a dead letter, or
+// park a copy for redelivery. Refusing that commit would stop the subscription, so the message is left out of the commit instead.
 
 // withoutErased returns a valid batch without the messages of erased subjects, and how many are left.
 func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
@@ -90,7 +90,8 @@ func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
 	return batch, kept, r.failure()
 }
 
-// withoutMessages returns a batch without the messages whose keys match, and how many are left. The others keep their tags.
+// withoutMessages returns a batch without the messages whose keys match, and how many are left. The others keep their tags,
+// the per-message metadata that a batch stores as the name of its producer (messages.TagFormat).
 func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 	var body, tags []byte
 	reader, m, kept := codec.ReadMessages(batch), codec.Message{}, 0

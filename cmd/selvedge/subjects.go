@@ -19,7 +19,7 @@ import (
 type subjectCommands struct {
 	app       *app
 	subjects  client.Subjects
-	to        string
+	to        string // the target region of a move
 	now, wait bool
 	confirm   confirmation
 	reported  string // the last line of progress
@@ -87,6 +87,7 @@ func (s *subjectCommands) move(ctx context.Context, args []string) error {
 	return s.app.print(map[string]any{"subject": args[0], "movedTo": name}, func(w io.Writer) { fmt.Fprintln(w, name) })
 }
 
+// historyHint explains why an erasure takes long. The members are the locations that store the region, and the history is their retained log.
 const historyHint = "Members purge their files when the history has passed (24 hours by default); --now cuts it."
 
 func (s *subjectCommands) reportReceipt(r client.ErasureReceipt) {
@@ -125,6 +126,7 @@ func (s *subjectCommands) erase(ctx context.Context, args []string) error {
 	return s.app.print(receipt, func(w io.Writer) { s.printReceipt(w, receipt) })
 }
 
+// printReceipt shows which locations have purged the subject. RECORD is the hash that stands for the erased name.
 func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 	t := &table{head: []string{"REGION", "RECORD", "LOCATION", "STATE"}}
 	documents := 0

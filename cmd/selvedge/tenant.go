@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// tenantCommand groups the commands for the operator of a planet, which is one installation with all its locations.
 func (a *app) tenantCommand() *cobra.Command {
 	c := holding("tenant", "List, create, change and drop tenants, the accounts of the planet",
 		"  selvedge tenant list\n  selvedge tenant create kim@acme.example --plan free < password.txt\n  selvedge tenant set acme --active=false",

@@ -16,8 +16,8 @@ import (
 // standardInput is what messages call the input "-".
 const standardInput = "the standard input"
 
-// readText reads a file, or with "-" the standard input, of at most limit bytes as UTF-8. It refuses other encodings than
-// UTF-8 and UTF-16, because encoding such a text as JSON would replace its letters with U+FFFD.
+// readText returns a file of at most limit bytes as UTF-8; "-" is the standard input. It accepts only UTF-8 and UTF-16,
+// because the JSON encoder would replace the non-ASCII letters of other encodings with U+FFFD.
 func (a *app) readText(file string, limit int64) ([]byte, error) {
 	in, name := a.in, standardInput
 	if file != "-" {

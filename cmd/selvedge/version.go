@@ -63,8 +63,8 @@ func ownVersion() versionAnswer {
 	return versionAnswer{Version: node.Version, Commit: commitOf(info, version), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 }
 
-// commitOf identifies the sources of a build: by the revision that go build records in a git checkout, by the module
-// version that go install MODULE@VERSION records, or by the linker's value. It is empty if none is known.
+// commitOf identifies the sources of a build: by the revision that go build records in a git checkout, else by the linker's
+// value, else by the module version that go install MODULE@VERSION records. It is empty if none is known.
 func commitOf(info *debug.BuildInfo, linked string) string {
 	if info == nil {
 		info = &debug.BuildInfo{}

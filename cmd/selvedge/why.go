@@ -54,7 +54,7 @@ func writeWhy(w io.Writer, why *client.Why) {
 	for _, s := range why.Writes {
 		t.add(short(fieldList(s.Paths), 60), s.Location, s.At)
 	}
-	// The writes of settled fields are older than the history.
+	// A field is settled when its write is older than the retained history.
 	if len(why.Settled) > 0 {
 		t.add(short(fieldList(why.Settled), 60), "(no longer known)", "")
 	}

@@ -18,7 +18,7 @@ type Bytes struct {
 	bar         *mpb.Bar
 }
 
-// OfBytes begins the progress of work on files.
+// OfBytes starts a progress display: a bar on a terminal, otherwise periodic lines that begin with verb, such as "verified".
 func OfBytes(out io.Writer, verb string) *Bytes {
 	now := time.Now()
 	return &Bytes{out: out, verb: verb, start: now, last: now}
