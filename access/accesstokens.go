@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Access tokens are API keys that AQL drivers send as a password. A token is accessPrefix
+// Access tokens are API keys that ArangoDB drivers send as a password. A token is accessPrefix
 // followed by the key, and its number is part of the key's id.
 const (
 	accessPrefix           = "v1."

@@ -14,8 +14,8 @@ import (
 // a different subject for the same person.
 type Account struct{ Issuer, ClientID, Subject string }
 
-// subjectsMember is the member of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}. Addresses and names
-// pass from one person to another, and subjects do not.
+// subjectsMember is the member of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}. A provider may
+// reassign an e-mail address or a name to another person, but never a subject.
 const subjectsMember = "subjects"
 
 func (a Account) key() string { return a.Issuer + " " + a.ClientID }
@@ -48,7 +48,7 @@ func (g *Guest) link(ctx context.Context, a *Access) error {
 	return a.patchHolder(ctx, Holder{Tenant: g.Tenant, Name: g.Name}, g.Account.member())
 }
 
-// derivedPrefixBytes is how much of the original a derived name shows.
+// derivedPrefixBytes is how much of the original text derivedName keeps readable.
 const derivedPrefixBytes = 48
 
 var derivedNameForm = regexp.MustCompile(`^_.*-[0-9a-f]{32}$`)

@@ -14,7 +14,7 @@ import (
 
 // Guest is a person whom an external identity provider has authenticated.
 type Guest struct {
-	Tenant             string // empty means the planet's own tenant, which is that of the installation's operator
+	Tenant             string // empty means the tenant of the installation's operator
 	Name               string // the provider's name for the person, which decides the user name; empty to look the user up by e-mail address
 	Account            Account
 	Email, DisplayName string
@@ -23,7 +23,7 @@ type Guest struct {
 	// Create allows creating the user, provided that the guest has a role.
 	Create bool
 
-	byEmail, bySubject bool // how the user is found
+	byEmail, bySubject bool // set by Admit: Name was empty, or was Account.Subject
 }
 
 // MapGroups returns the roles, by fabric, of a member of some groups. The result includes
@@ -114,7 +114,7 @@ func (g *Guest) find(a *Access) (*user, error) {
 	return a.findUser(g.Tenant, g.Name)
 }
 
-// lowerASCII returns the ASCII characters of a text in lower case.
+// lowerASCII lower-cases the ASCII characters of a text, and drops all others.
 func lowerASCII(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r > unicode.MaxASCII {
@@ -150,7 +150,7 @@ func (g *Guest) provision(ctx context.Context, a *Access) error {
 	u := User{Tenant: g.Tenant, Name: g.Name, Email: g.Email, DisplayName: g.DisplayName, Active: true, Extra: value.Object()}
 	extraMembers := []value.Member{field(rolesMember, rolesValue(g.Roles)), g.Account.member()}
 	err := createUser(ctx, a, u, a.random.text(secretBytes), extraMembers...)
-	if errors.Is(err, ErrEmailExists) && !g.byEmail { // several accounts can have one address, but only one user
+	if errors.Is(err, ErrEmailExists) && !g.byEmail { // several accounts can share an address, but users cannot
 		u.Email = ""
 		err = createUser(ctx, a, u, a.random.text(secretBytes), extraMembers...)
 	}

@@ -27,7 +27,7 @@ type DeviceTicket struct {
 
 	claims    claims
 	subject   string
-	signed    string
+	signed    string // the JWT's header and payload, which the signature covers
 	signature []byte
 }
 
@@ -50,8 +50,8 @@ func ParseDeviceTicket(password string) *DeviceTicket {
 	return t
 }
 
-// ticketSubject derives Identity.Subject from the attribute "user", which only an administrator of the fabric can set. An integer stands for its
-// digits, as it does in a topic pattern.
+// ticketSubject derives Identity.Subject from the attribute "user", which only an administrator of the fabric can set. An integer is written
+// in decimal, as in the MQTT topic patterns of roles.
 func ticketSubject(attributes value.Value) string {
 	user, _ := attributes.Get("user")
 	switch user.Kind() {
@@ -83,7 +83,7 @@ func (t *DeviceTicket) Identify(a *Access) (Identity, error) {
 
 // CertificateHolder is the owner of a verified client certificate. It has the rights of a ticket that the user root has issued.
 type CertificateHolder struct {
-	Tenant  string // empty for the planet's own tenant
+	Tenant  string // empty for the tenant of the installation's operator
 	Scope   string // Scope.String of a scope that names roles
 	Subject string
 }
@@ -97,7 +97,7 @@ func (h *CertificateHolder) Identify(a *Access) (Identity, error) {
 	return Identity{Tenant: tenant, User: RootUser, Scope: h.Scope, Subject: certificatePrefix + h.Subject, Home: tenant == a.planet(), Less: true}, nil
 }
 
-// HasTopicRoles reports whether the system fabric has a role with topic patterns. A version below feature.Topics would refuse every request
+// HasTopicRoles reports whether the system fabric has a role with MQTT topic patterns. A version below feature.Topics would refuse every request
 // of a caller with such a role.
 func HasTopicRoles(system *fabric.Fabric) (found bool, err error) {
 	r := records{system: system}

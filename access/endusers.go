@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// EndUser is the Identity.User of provider tokens and of the tickets that functions issue. No user can have this name, so such an identity
-// inherits nothing from a user record, and versions without end users refuse it.
+// EndUser is the Identity.User of tokens from external identity providers, and of the tickets that functions issue. No user can have this name,
+// so such an identity inherits nothing from a user record, and versions without end users refuse it.
 const EndUser = "(end user)"
 
 // Visitor describes an end user who has exactly the roles and attributes of a scope. The attribute "user" names the person.

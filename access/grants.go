@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Level is an access level of the compatible API.
+// Level is a coarse permission on a Subject, as Macrometa and ArangoDB clients set it. A grant is a level given to a user or API key.
 type Level string
 
 // The levels. WriteOnly applies only to streams.
@@ -34,7 +34,7 @@ type Subject struct {
 const (
 	KindCollection = "collection"
 	KindStream     = "stream"
-	KindWorker     = "restql"
+	KindWorker     = "restql" // a saved query, pipeline or function
 )
 
 // Grants holds the levels of a holder (a user or API key) by fabric and then by

@@ -232,7 +232,7 @@ func (b *rolebook) ClearAttributes(ctx context.Context, h Holder) error {
 
 // QueryAttributes returns the attributes of the user and the API key that queries can read.
 // A ticket's attributes override the user's. A user whose attributes were never set has the
-// members of its Extra, as in earlier versions.
+// members of User.Extra, as in earlier versions.
 func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value) {
 	user, key = value.Object(), value.Object()
 	if u, err := b.findUser(id.Tenant, id.User); err == nil && u != nil {

@@ -22,7 +22,7 @@ var errMonitorRole = fmt.Errorf("%w: %s can only be the single role of a new API
 
 func monitorRoles() map[string][]string { return map[string][]string{monitorFabric: {RoleMonitor}} }
 
-// isMonitor reports whether RoleMonitor is the only role in all fabrics.
+// isMonitor reports whether RoleMonitor in monitorFabric is the only entry of roles.
 func isMonitor(roles map[string][]string) bool {
 	return len(roles) == 1 && slices.Equal(roles[monitorFabric], []string{RoleMonitor})
 }

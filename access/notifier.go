@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// minNotifyInterval limits notifications, because each one makes every open feed check its
+// minNotifyInterval limits notifications, because each one makes every open change feed check its
 // caller's rights again.
 const minNotifyInterval = time.Second
 

@@ -31,7 +31,7 @@ var (
 	ErrPlanInUse    = errors.New("the plan is in use")
 )
 
-// maxPlans is the limit per planet.
+// maxPlans is the limit per planet (the whole installation).
 const maxPlans = 1000
 
 // planPrefix is the key prefix of plans in the configuration collection.
@@ -90,7 +90,7 @@ func (p Plans) Get(name string) (Plan, error) {
 }
 
 // CanonicalName returns the stored spelling of a plan's name, or ErrPlanNotFound. An exact match
-// wins; otherwise case is ignored, because jsC8, a JavaScript client of the compatible API, sends names in upper case. An empty name
+// wins; otherwise case is ignored, because Macrometa's JavaScript client jsC8 sends names in upper case. An empty name
 // means no plan.
 func (p Plans) CanonicalName(name string) (string, error) {
 	if name == "" {

@@ -8,7 +8,7 @@ import (
 // Profile returns an identity's roles in a fabric and the attributes that their conditions
 // see. An unrestricted identity has the role admin.
 func (b *rolebook) Profile(id Identity, fabric string) (roles []string, attributes value.Value, err error) {
-	fabric, _ = region.SplitFabric(fabric)
+	fabric, _ = region.SplitFabric(fabric) // a region has the roles of its parent fabric
 	member, err := b.membership(id, fabric)
 	if member.all || id.Root() {
 		member.roles = []string{RoleAdmin}

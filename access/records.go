@@ -136,11 +136,11 @@ type cache struct {
 	tenants    map[string]*Tenant
 	rights     map[rightsKey]cachedRights
 	emails     map[string]userName // users by emailKey; nil until it is loaded
-	secret     []byte
-	plans      atomic.Uint64 // counts invalidations that may affect tenants' plans
+	secret     []byte              // signs tokens; nil until it is loaded
+	plans      atomic.Uint64       // counts invalidations that may affect tenants' plans
 }
 
-// maxCacheEntries bounds each map. Further users are read from the fabric.
+// maxCacheEntries bounds the cached users, keys and tenants. The whole cache is reset when one of these maps exceeds it.
 const maxCacheEntries = 100_000
 
 func (c *cache) reset() {
@@ -149,6 +149,7 @@ func (c *cache) reset() {
 	c.generation++
 }
 
+// drop invalidates the entries that depend on a changed document. An empty key invalidates all entries.
 func (c *cache) drop(collection, key string) {
 	if collection != usersCollection && collection != keysCollection && collection != rolesCollection {
 		defer c.plans.Add(1)

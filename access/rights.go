@@ -144,15 +144,15 @@ func (b *rolebook) scoped(id Identity, fabric string, issuerRights membership) (
 	return member, nil
 }
 
-// overlay returns object with the members of first taking precedence. Either may be null.
-func overlay(object, first value.Value) value.Value {
+// overlay returns object with the members of overrides taking precedence. Either may be null.
+func overlay(object, overrides value.Value) value.Value {
 	switch {
 	case object.Len() == 0:
-		return first
-	case first.Len() == 0:
+		return overrides
+	case overrides.Len() == 0:
 		return object
 	}
-	return value.MergePatch(object, first, true, false)
+	return value.MergePatch(object, overrides, true, false)
 }
 
 // buildRights computes the rights of a membership. A role that does not exist here grants nothing.
@@ -211,8 +211,8 @@ func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, err
 	return b.Operations.Expand(r), true, nil
 }
 
-// roleOfLevels translates levels into a role. "rw" on the fabric alone is the admin role.
-// With exceptions, it grants admin only on the collections that have no level of their own.
+// roleOfLevels translates levels into a role. If "rw" on the fabric is the only level, the result is the admin role.
+// If resources have levels too, "rw" on the fabric grants admin only on the collections whose effective level is "rw".
 func roleOfLevels(levels map[string]Level) value.Value {
 	fabricLevel := levels[""]
 	if len(levels) == 1 && fabricLevel == ReadWrite {

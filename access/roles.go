@@ -73,7 +73,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	doc := value.Object(field("tenant", value.String(tenant)), field("fabric", value.String(fabricName)), field("role", value.String(r.Name)), field("rules", rules.Value()))
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
 	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	if fabric.CodeOf(err) == fabric.CollectionNotFound { // the planet was created by a version without roles
+	if fabric.CodeOf(err) == fabric.CollectionNotFound { // the installation was created by a version without roles
 		if err = b.collections(ctx, rolesCollection); err == nil {
 			_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 		}
@@ -81,8 +81,8 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	return err
 }
 
-// HasMembershipRoles reports whether the system fabric has a role with memberships. A version below feature.Applications would refuse every
-// request of a caller with such a role.
+// HasMembershipRoles reports whether the system fabric has a role that looks up attributes in a collection (policy.Membership).
+// A version below feature.Applications would refuse every request of a caller with such a role.
 func HasMembershipRoles(system *fabric.Fabric) (found bool, err error) {
 	r := records{system: system}
 	err = r.scan(rolesCollection, "", func(doc value.Value) {

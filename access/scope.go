@@ -102,7 +102,7 @@ func (a *Access) Delegate(ctx context.Context, header string, local bool, s Scop
 
 // checkScope returns the scope of a new ticket, or an error if the issuer may not grant it.
 // An administrator of the fabric may grant any roles and attributes, and other issuers only
-// their own roles. A ticket that is issued with a ticket inherits its scope.
+// their own roles. If the issuer's credential is itself a ticket, the new one inherits that ticket's scope.
 func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 	if !s.Attributes.IsNull() {
 		if err := checkAttributes(s.Attributes); err != nil {
@@ -135,16 +135,16 @@ func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 	if id.Scope == "" {
 		return s, nil
 	}
-	first, err := parseScope(id.Scope)
+	parent, err := parseScope(id.Scope)
 	if s.Roles == nil {
-		s.Roles = first.Roles
+		s.Roles = parent.Roles
 	}
 	if id.User == EndUser {
-		s.omitted = slices.DeleteFunc(slices.Concat(first.omitted, first.Roles), func(name string) bool { return slices.Contains(s.Roles, name) })
+		s.omitted = slices.DeleteFunc(slices.Concat(parent.omitted, parent.Roles), func(name string) bool { return slices.Contains(s.Roles, name) })
 	}
-	s.Attributes = overlay(first.Attributes, s.Attributes)
-	if err == nil && s.Fabric != first.Fabric {
-		err = fmt.Errorf("%w: the ticket is for the fabric %s", ErrForbidden, first.Fabric)
+	s.Attributes = overlay(parent.Attributes, s.Attributes)
+	if err == nil && s.Fabric != parent.Fabric {
+		err = fmt.Errorf("%w: the ticket is for the fabric %s", ErrForbidden, parent.Fabric)
 	}
 	return s, err
 }

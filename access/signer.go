@@ -23,7 +23,7 @@ type claims struct {
 	jwt.RegisteredClaims
 }
 
-// signer signs and verifies with the planet's secret.
+// signer signs and verifies JWTs with the secret that all locations share.
 type signer struct {
 	access *Access
 	secret []byte

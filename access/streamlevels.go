@@ -10,7 +10,7 @@ import (
 // returns nil if no level names a stream.
 func streamLevels(levels map[string]Level) map[string]Level {
 	var out map[string]Level
-	// The order decides between two spellings of one name.
+	// Sorted, so that the same level always wins if a stream is named both with and without a prefix.
 	for _, subject := range slices.Sorted(maps.Keys(levels)) {
 		name, isStream := strings.CutPrefix(subject, KindStream+"/")
 		if !isStream {
@@ -19,7 +19,7 @@ func streamLevels(levels map[string]Level) map[string]Level {
 		if out == nil {
 			out = maps.Clone(levels)
 		}
-		// Clients of the compatible API add these prefixes to stream names.
+		// Macrometa clients add these prefixes to stream names.
 		name = strings.TrimPrefix(strings.TrimPrefix(name, "c8globals."), "c8locals.")
 		out[KindCollection+"/"+name] = levels[subject]
 	}

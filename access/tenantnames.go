@@ -10,8 +10,8 @@ import (
 )
 
 // reserveTenantName writes a strong document for a tenant name: one that only a single location may write at a time. It returns the writes
-// that repeat the reservation in a later commit. It reserves nothing while a location runs a version without strong documents, whose
-// system collections would damage that location's store.
+// that repeat the reservation in a later commit. It reserves nothing while a location runs a version without strong documents, because
+// the system collections that they need would damage that location's store.
 func reserveTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
 	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for locations whose version is unknown
 	switch {

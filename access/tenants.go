@@ -185,8 +185,8 @@ func (y Tenancy) CheckNew(t *Tenant) error {
 //
 // Two tenants of one name would merge and share their data, so the commit also
 // writes a strong document of that name. Only one location at a time, its home,
-// may write that document. The first home is the anchor, the member that
-// decides on membership. A location that becomes the home has received any
+// may write that document. The first home is the anchor, the location that
+// decides which others join or leave. A location that becomes the home has received any
 // tenant that an earlier home created.
 func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provision func() error) error {
 	a := y.access

@@ -14,8 +14,8 @@ import (
 // TicketLife is how long a ticket may be redeemed.
 const TicketLife = time.Minute
 
-// Tickets have their own issuers, so that no location accepts one as a token, and a version
-// without roles accepts none that derives from a ticket for a fabric.
+// Single-purpose tickets have their own JWT issuers, so that they are refused as tokens. One that derives from a ticket for a
+// fabric (see Access.Delegate) has scopedTicketIssuer, so that versions without roles refuse it.
 const (
 	ticketIssuer       = "selvedge-ticket"
 	scopedTicketIssuer = "selvedge-ticket-scoped"
@@ -76,7 +76,7 @@ const AnyPurpose = "*"
 
 // Redeem returns a ticket's purpose and an Authorization header that replaces it. The header
 // is valid as long as the original credential, at most for TokenLife, and must not leave the
-// location. A ticket for a fabric is its own header, and so is a provider token, which is verified later.
+// location. A ticket for a fabric goes into the header unchanged. So does an identity provider's token, which is verified later.
 func (a *Access) Redeem(text string) (header, purpose string, err error) {
 	if providers.IsToken(text) {
 		return "bearer " + text, AnyPurpose, nil

@@ -70,7 +70,7 @@ func (b *bulkWrite) add(position int, element value.Value) error {
 	return err
 }
 
-// commitTogether commits pending items together. It returns the number of lanes
+// commitTogether writes pending items in shared commits. It returns the number of lanes
 // (concurrent queues) in which the remaining items may be committed.
 func (b *bulkWrite) commitTogether(ctx context.Context) (lanes int) {
 	c, lanes := b.call, b.service.limits.Parallel
@@ -106,7 +106,7 @@ func refersToItself(coll *fabric.Collection) bool {
 	return slices.ContainsFunc(coll.References, func(f *schema.ForeignKey) bool { return f.To.Number == coll.Number })
 }
 
-// submit passes the pending items to the fabric once, and keeps those that it defers.
+// submit passes the pending items to the fabric once, and keeps pending those that get no outcome.
 func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric.Chunk) (fabric.ChunkReceipt, error)) (fabric.ChunkReceipt, error) {
 	c, chunk := b.call, b.pending
 	if err := ctx.Err(); err != nil {

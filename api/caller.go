@@ -13,7 +13,7 @@ func (c *Call) RequireAdmin() error {
 	return nil
 }
 
-// RequirePlanetAdmin refuses callers that are not the user root of the planet's own tenant.
+// RequirePlanetAdmin refuses callers that are not the user root of the tenant that operates the whole installation (the planet).
 func (c *Call) RequirePlanetAdmin() error {
 	if !c.Identity.Admin() {
 		return Fail(Forbidden, "only the user root of the planet's own tenant may do this")

@@ -18,14 +18,14 @@ type Carryover struct {
 type endedTransaction struct {
 	ID, Status   string
 	User, Rights []byte // need not be UTF-8
-	Copies       int
+	Copies       int    // how many locations must have the commit on disk
 }
 
-// TakeCarryover must be called after the fabric is drained and its runners have stopped.
+// TakeCarryover collects the state of a departing fabric. Call it after the fabric's requests are drained and its background tasks have stopped.
 func (s *Service) TakeCarryover(f routing.Fabric) *Carryover {
 	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area()
 	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.Compute.Log(f.Tenant, f.Name).State()}
-	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, its lines would be published again
+	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, the log's lines would be published again
 	s.finished.mu.Lock()
 	defer s.finished.mu.Unlock()
 	for i := range finishedKept {
@@ -36,7 +36,7 @@ func (s *Service) TakeCarryover(f routing.Fabric) *Carryover {
 	return c
 }
 
-// Restore must be called before the fabric is opened. The receiver is nil if the last machine has failed.
+// Restore installs the state on the new machine, before the fabric is opened there. The receiver is nil if the previous machine has failed.
 func (c *Carryover) Restore(s *Service) {
 	if c == nil {
 		return

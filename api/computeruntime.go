@@ -61,7 +61,7 @@ func (r *ComputeRuntime) Log(tenant, fabric string) *trigger.Log {
 	return log.(*trigger.Log)
 }
 
-// dropLog deletes the log of a dropped fabric.
+// dropLog deletes the log of a fabric that was dropped or has left this machine.
 func (r *ComputeRuntime) dropLog(tenant, fabric string) { r.logs.Delete(tenant + "/" + fabric) }
 
 // scriptsOf returns the user-defined functions of a query, or nil if it cannot call any.
@@ -75,7 +75,7 @@ func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 
 // RunAs gives a call the identity and the rights of a function, until the caller calls restore.
 func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
-	if fn.RunAsCaller { // an action may have waited since its caller was checked
+	if fn.RunAsCaller { // an action (a function that can wait for other services) may get here long after its caller was checked
 		return func() {}, s.CheckRightsUnchanged(c)
 	}
 	identity, rights := c.Identity, c.Rights

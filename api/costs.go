@@ -16,11 +16,11 @@ import (
 type Cost struct {
 	Collection   string // set for a query; empty for a single document
 	Promise      string // as in strong or unique(email), or the path of a bounded counter
-	Text         string // in words: "local", "home fra: 88 ms away"
+	Text         string // in words: "local", or "home fra: 88 ms away" if the location fra must decide the write
 	Location     string // the location that must be contacted; empty for none
 	Milliseconds float64
-	Counter      bool
-	Down, Up     value.Value // this location's share of a bounded counter; null for a side without a bound
+	Counter      bool        // the promise is a bounded counter
+	Down, Up     value.Value // how much this location may subtract and add on its own ("rights" in Text); null for a side without a bound
 }
 
 // Costs lists, by promise, the coordination that a write of a document needs at this location.

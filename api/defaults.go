@@ -7,11 +7,11 @@ import (
 )
 
 // extraConsistency is the key in CollectionSpec.Extra of the collection's default consistency level, in the syntax of
-// requests.
+// the header Selvedge-Consistency.
 const extraConsistency = "consistency"
 
 // parseDefaultLevel validates a collection's default consistency level. It returns "" for no default, and for "strong" on a
-// strong collection, where that is implied.
+// strong collection (each document has one writing location at a time), where that is implied.
 func parseDefaultLevel(text string, strong bool) (string, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || text == "strong" && strong {

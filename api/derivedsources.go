@@ -6,8 +6,8 @@ import (
 )
 
 // mayTakeDeadLetters refuses to use a stream that already has other messages for dead
-// letters, unless the caller administers it: its current readers could lose
-// access.
+// letters, unless the caller administers it: reading dead letters takes the right
+// to read their source, so the stream's current readers could lose access.
 func mayTakeDeadLetters(c *Call, name string) error {
 	if c.Rights.Collection(name).Right().Has(policy.Admin) {
 		return nil

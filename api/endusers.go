@@ -16,7 +16,7 @@ import (
 // Issuer is an identity provider whose tokens a fabric trusts.
 type Issuer = issuer.Definition
 
-// EndUsers has the verbs of token issuers and revocations, and applies both to a call.
+// EndUsers has the verbs of token issuers and revocations. An end user has a ticket or an issuer's token, and no user record.
 type EndUsers struct {
 	Service *Service
 	Call    *Call
@@ -47,7 +47,7 @@ func (u EndUsers) Issuer(name string) (Issuer, error) {
 	return d, err
 }
 
-// SetIssuer creates or replaces an issuer, and returns its normal form. The warning says why it has no keys yet.
+// SetIssuer creates or replaces an issuer, and returns its normal form. The warning says why the issuer has no signing keys yet.
 func (u EndUsers) SetIssuer(ctx context.Context, name string, d Issuer) (stored Issuer, warning string, err error) {
 	s, c := u.Service, u.Call
 	if err := c.RequireAdmin(); err != nil {
@@ -66,7 +66,7 @@ func (u EndUsers) SetIssuer(ctx context.Context, name string, d Issuer) (stored 
 	return d, warning, orNil(err)
 }
 
-// DropIssuer removes an issuer. Its tokens end, with the tickets that derive from them.
+// DropIssuer removes an issuer. This invalidates its tokens and the tickets that derive from them.
 func (u EndUsers) DropIssuer(ctx context.Context, name string) error {
 	if err := u.Call.RequireAdmin(); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (u EndUsers) DropIssuer(ctx context.Context, name string) error {
 	return orNil(err)
 }
 
-// Revoke ends the tickets and provider tokens that a subject has now.
+// Revoke invalidates the tickets and provider tokens issued so far to the end user whose name is subject.
 func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 	s, c := u.Service, u.Call
 	if err := c.RequireAdmin(); err != nil {
@@ -107,7 +107,7 @@ func (e *Envelope) providerToken() string {
 	return enduser.TokenOf(e.Authorization)
 }
 
-// providerCredential adds the fabric to a provider token. The token names no tenant, so the default is the planet's own.
+// providerCredential adds the fabric to a provider token. The token names no tenant, so the default is the operator's tenant.
 func (e *Envelope) providerCredential(s *Service, followed bool) enduser.Credential {
 	tenant, name := cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
 	followed = followed || e.Region != "" && !s.Routes.Runs(tenant, name)

@@ -8,7 +8,7 @@ import (
 // Eviction asks to remove locations from the whole installation (the planet).
 type Eviction struct {
 	Locations []string
-	Replace   bool // take over their anchors, and keep their fabrics for new locations of the same names
+	Replace   bool // move their anchor role (see EvictedFabric.NewAnchor) elsewhere, and keep their fabrics for new locations of the same names
 	DryRun    bool // change nothing
 }
 

@@ -15,7 +15,7 @@ type FaultRange = faults.Range
 // RequestDelivery is one attempt to send an outgoing HTTP request of a function or pipeline.
 type RequestDelivery = requests.Delivery
 
-// Worker has the verbs that functions and pipelines share, for one of them and one caller.
+// Worker is one function or pipeline, as one caller sees it. It has the verbs that both kinds share.
 type Worker struct {
 	call *Call
 	env  compute.Env

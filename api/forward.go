@@ -20,7 +20,7 @@ type Routing struct {
 	Forwarded   bool   // another location has forwarded it to this one
 	Lease       string // the cursor or transaction that it names
 
-	Portable bool   // the operation can be sent to a member of its region
+	Portable bool   // the operation can be sent to a member of its region: a location that may store the rows
 	From     string // the location that has forwarded it
 	Regional bool   // that location has chosen the region, so the request goes no further
 	Outsider bool   // that location is no member of the region

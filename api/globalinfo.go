@@ -20,11 +20,11 @@ type PartitionInfo struct {
 	BlockedReason string // why no location can handle it now; empty if one can
 
 	State pipelinerunner.Status // set by the verbs of pipelines
-	ID    string                // its stored name; Name shows a location in place of its number
+	ID    string                // its stored name; for the partition of one location's messages, Name is that location's name instead
 }
 
-// withGlobal adds the global subscriptions to a list of local ones: all of them, or just the one whose name is in the parameter only.
-func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, only string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
+// withGlobal adds the global subscriptions to a list of local ones: all of them if name is empty, otherwise the one of that name.
+func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, name string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
 	add := func(g *partition.Subscription) error {
 		if g.Spec.Pipeline != "" && !readsWorker(c, g.Spec.Pipeline) {
 			return nil
@@ -36,9 +36,9 @@ func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, on
 	l := stream.NewLog(c.Fabric, coll.Name, coll.ID())
 	var g *partition.Subscription
 	var err error
-	if only == "" {
+	if name == "" {
 		err = partition.Each(l, add)
-	} else if g, err = partition.Lookup(l, only); err == nil && g != nil {
+	} else if g, err = partition.Lookup(l, name); err == nil && g != nil {
 		err = add(g)
 	}
 	slices.SortFunc(list, func(a, b SubscriptionInfo) int { return cmp.Compare(a.Name, b.Name) })
@@ -88,7 +88,7 @@ func (s Streams) DescribeGlobal(c *Call, v *fabric.View, coll *fabric.Collection
 }
 
 // blockedReason explains why the location that owns a partition (its home) cannot
-// hand it over, or returns "".
+// hand it over, or returns "". Messages for users call a partition a slice.
 func blockedReason(state *MeshState, home *member.Member) string {
 	name := state.Names[home.Origin]
 	i := slices.IndexFunc(state.Locations, func(l Location) bool { return l.Name == home.Name && l.Incarnation == home.Incarnation })

@@ -38,7 +38,7 @@ func (s *Service) MoveHome(ctx context.Context, c *Call, collection, key, locati
 	return s.after(c, c.Fabric.Promises().MoveHome(ctx, collection, key, location))
 }
 
-// Homes summarises the homes of the documents of a strong collection.
+// Homes summarises the homes of the documents of a strong collection, that is, one whose documents have homes.
 type Homes struct {
 	Home  string // the declared rule for homes
 	Owner string // the home of all documents that were not moved
@@ -83,8 +83,8 @@ func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, e
 	return out, nil
 }
 
-// locationNames returns a function that maps an origin (the number of a
-// location's incarnation) to the location's name.
+// locationNames returns a function that maps an origin (the number that a
+// location gets each time it joins a fabric) to the location's name.
 func (s *Service) locationNames(c *Call) (func(clock.Origin) string, error) {
 	state, err := s.planet.MeshState(c.Tenant, c.FabricName)
 	if err != nil {

@@ -64,7 +64,7 @@ func (c *Call) parseCopies(text string) error {
 }
 
 // refuseCopies refuses a write to a local collection or stream that asks for copies at other locations. A function decides by itself
-// what it keeps locally.
+// what it keeps locally, so its writes are exempt.
 func refuseCopies(c *Call, collection string) error {
 	if c.copies < 2 || c.InFunction {
 		return nil

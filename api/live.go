@@ -38,7 +38,7 @@ type liveCaller struct {
 	service      *Service
 	call         *Call
 	open         context.Context // ends when the caller leaves
-	rights       *policy.Rights  // with the memberships of the last Refresh
+	rights       *policy.Rights  // with the attributes that roles look up in collections, as of the last Refresh
 	request      QueryRequest
 	usesIdentity bool // the query may call a function such as CURRENT_USER
 }
@@ -69,7 +69,7 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 	s := l.service
 	call := *l.call // the call itself is long-lived, and so holds no share of the processor
 	defer l.call.work.BeginPart(ctx, &call.work)()
-	call.Rights = l.rights.WithSource(nil) // other clients of the same scope get the result
+	call.Rights = l.rights.WithSource(nil) // freezes the rights, because clients with the same livequery.Scope share the result
 	request := l.request
 	run, err := s.start(ctx, &call, s.asked(&call, &request, func(collection string, write bool) error {
 		if write {
@@ -113,7 +113,7 @@ func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) 
 			Show: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
 			Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
 				w := &metering.Work{}
-				if s.tenants.BeginBackground(ctx, w, tenant); open.Err() == nil { // the circuit may outlive the caller that began it
+				if s.tenants.BeginBackground(ctx, w, tenant); open.Err() == nil { // the incremental query may outlive the caller that began it
 					w.Budget = budget
 				}
 				return w.Turn(false), func(charged time.Duration) {

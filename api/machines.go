@@ -11,15 +11,15 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// This file is the part of the request path that chooses among the machines of a location. Package routing explains owner and followed copy.
+// A location's lead machine is its owner. Each fabric runs on one machine, and the others have a read-only (followed) copy: see package routing.
 
 // authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour if the request cannot run on this machine now.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	s, c, e := r.service, r.Call, r.Envelope
 	if s.Routes.Follower() {
-		e.Address = "" // a password has passed the owner's throttle
+		e.Address = "" // the owner has already throttled wrong passwords by address
 	}
-	needsFabric := e.providerToken() != "" // its keys are in the fabric, which may be moving
+	needsFabric := e.providerToken() != "" // the keys that verify the token are in the fabric, which may be moving
 	if needsFabric {
 		c.Tenant = cmp.Or(e.Tenant, s.access.Home())
 	} else if err := s.identify(ctx, c, e); err != nil {
@@ -73,7 +73,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if code := AsError(err).Code; routing.IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
 		return Fail(ReadOnly, "this machine is still opening fabric %q: repeat the request", c.FabricName)
 	}
-	return cmp.Or(r.enterRoute(routing.Running), err) // the parent's machine can fetch keys, and knows whether the parent is moving
+	return cmp.Or(r.enterRoute(routing.Running), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
 }
 
 // deferToOwner sends a refused request to the owner machine, which counts the failed logins of the whole location.

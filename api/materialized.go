@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// The rows of a materialized query are maintained as the documents of a collection. Its definition replicates with the fabric,
+// The rows of a materialized query (a view, in the names below) are maintained as the documents of a collection. Its definition replicates with the fabric,
 // and each location computes the rows (package matview).
 
 // Upkeep is the state of a materialized query at one location.
@@ -27,7 +27,7 @@ const maxMaterialized = 64
 const buildWait = 2 * time.Second
 
 // UpkeepTurn waits until background work may use a processor core. The tenant pays
-// for it as for a request.
+// for it as for a request. The returned function ends the work; its argument is the time that is already charged.
 func UpkeepTurn(ctx context.Context, s *Service, tenant string) (rows.Turn, func(charged time.Duration)) {
 	w := &metering.Work{}
 	s.tenants.BeginBackground(ctx, w, tenant)

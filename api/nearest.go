@@ -14,7 +14,7 @@ type Near struct {
 	Milliseconds float64 // round trip: as this location measures it, or estimated from the caller's point
 }
 
-// rank puts locations that forward requests behind those that answer them.
+// rank puts locations that are still copying the fabric, and so forward requests, behind those that answer them.
 func (n *Near) rank() int {
 	if n.Copying {
 		return 1

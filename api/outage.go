@@ -14,7 +14,7 @@ func FailFast(ctx context.Context) context.Context { return fabric.FailFast(ctx)
 
 // awaitHomes waits until this location has everything that the homes of a
 // strong read have acknowledged. A home is the one location that may write a
-// strong document. awaitHomes also returns nil when a home has a successor:
+// strong document. awaitHomes also returns nil when a home was evicted and replaced:
 // callers look up the homes again after each wait, and then wait for the
 // successor.
 func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) error {

@@ -127,8 +127,8 @@ func (c *Call) namesFields(collection string) bool {
 	return p.Right().Has(policy.Read) && !p.HidesFields()
 }
 
-// CheckRightsUnchanged fails if the caller's rights have changed since the call began. Memberships count only for MQTT topics, because
-// the readers of documents follow them.
+// CheckRightsUnchanged fails if the caller's rights have changed since the call began. A change of memberships (see bindMemberships)
+// counts only if it affects MQTT topics, because reads of documents reload memberships themselves.
 func (s *Service) CheckRightsUnchanged(c *Call) error {
 	if err := (EndUsers{s, c}).checkRevocation(); err != nil {
 		return err
@@ -152,7 +152,7 @@ func rightsChanged() error {
 	return Fail(Forbidden, "the rights of the caller have changed: repeat the request")
 }
 
-// bindMemberships gives the rights of a call their present memberships. Without it, the rules that use them allow nothing.
+// bindMemberships loads the attributes that the caller's roles look up in collections, such as its teams. Rules that use them allow nothing before that.
 func (s *states) bindMemberships(c *Call) (err error) {
 	if f := parentOf(c.Fabric); c.Rights.Memberships() != nil && f != nil { // a call has no fabric yet while it is routed
 		c.Rights, err = s.of(&Call{Tenant: c.Tenant, FabricName: parentName(c.FabricName), Fabric: f}).memberships.Bind(c.Rights)
@@ -182,7 +182,7 @@ func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error 
 	if call.Rights.RolesFingerprint() != c.Rights.RolesFingerprint() || e.MQTT && !c.Rights.SameTopics(call.Rights) {
 		return rightsChanged()
 	}
-	if (call.Fabric != c.Fabric || call.parent != c.parent) && c.Rights.Memberships() != nil && !e.MQTT { // they come from the old fabric; MQTT has its own error
+	if (call.Fabric != c.Fabric || call.parent != c.parent) && c.Rights.Memberships() != nil && !e.MQTT { // bound to the old fabric; MQTT has its own error
 		return Fail(ShuttingDown, "the fabric was opened again: repeat the request")
 	}
 	c.Fabric, c.parent = call.Fabric, call.parent

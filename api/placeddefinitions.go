@@ -8,7 +8,7 @@ import (
 )
 
 // Declarations checks, awaits and describes the constraints (promises) and indexes of a collection where its rows are: in the fabric of a call,
-// or in that fabric's regions.
+// or, for a placed collection, in that fabric's regions (child fabrics that only some locations hold).
 type Declarations struct{ regions *placed.Definitions }
 
 func openDeclarations(cfg *Config) Declarations {
@@ -19,7 +19,7 @@ func (Declarations) parent(c *Call) placed.Parent {
 	return placed.Parent{Tenant: c.Tenant, Fabric: c.FabricName}
 }
 
-// Check refuses new promises that existing documents break, and in regions also bounded counters in fields that are in use.
+// Check refuses new promises that existing documents break, and for a placed collection also new bounded counters on fields that are in use.
 func (d Declarations) Check(ctx context.Context, c *Call, name string, change fabric.Properties) error {
 	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
 		return d.regions.Check(ctx, d.parent(c), coll, change)
@@ -38,7 +38,7 @@ func (d Declarations) awaitActive(ctx context.Context, c *Call, name string) {
 	c.Fabric.Promises().AwaitActive(ctx, name)
 }
 
-// awaitIndex waits until regions have filled a new index. It stays marked as building if one of them cannot be reached.
+// awaitIndex waits until regions have filled a new index. The index stays marked as building if a region cannot be reached.
 func (d Declarations) awaitIndex(ctx context.Context, c *Call, name string, x *IndexInfo) {
 	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
 		x.Building = !d.regions.AwaitIndex(ctx, d.parent(c), coll, x.Name)

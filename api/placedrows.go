@@ -13,18 +13,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// PlacedRows lets a call in a parent fabric reach the rows of a placed collection, which are stored in that fabric's regions.
+// PlacedRows lets a call in a parent fabric reach the rows of a placed collection, which are in its regions: child fabrics at chosen locations.
 type PlacedRows struct {
 	Name      string
 	Placement *region.Placement
-	Keyless   bool // the rows are points or messages
+	Keyless   bool // the rows are time-series points or messages
 
 	scopes   *Scopes
 	call     *Call
 	resolver regional.Resolver
 }
 
-// Placed returns nil unless the call is in a parent, and has a placed collection of that name.
+// Placed returns nil unless the call is in a parent fabric that has a placed collection of that name.
 func (s *Scopes) Placed(c *Call, name string) *PlacedRows {
 	if !c.Fabric.Schema().HasPlaced() || c.Fabric.Scope.Region != "" {
 		return nil
@@ -46,12 +46,12 @@ func (p *PlacedRows) Regions() (names []string) {
 	return names
 }
 
-// MayStore reports whether this location is a member of all those regions, so that any row may touch its disk.
+// MayStore reports whether this location holds every region that Regions lists, so that any row may touch its disk.
 func (p *PlacedRows) MayStore() bool {
 	return !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool { return !info.Member && p.Placement.Includes(info.Name) })
 }
 
-// Admit fails if the policy of a region keeps its rows from the call.
+// Admit fails if the call would take rows outside the region's locations, and the region's policy forbids that.
 func (p *PlacedRows) Admit(name string) error {
 	info, err := p.resolver.Find(name)
 	if err == nil && p.scopes.leaves(p.call, info) && info.Outside != region.Forward {
@@ -60,7 +60,7 @@ func (p *PlacedRows) Admit(name string) error {
 	return err
 }
 
-// LeaveLevelsToRegions keeps the reply from waiting for the members of the parent. Each part of the request waits for those of its region.
+// LeaveLevelsToRegions turns off the consistency and durability waits in the parent fabric. Each part of the request waits in its own region.
 func (p *PlacedRows) LeaveLevelsToRegions() {
 	p.call.stable, p.call.copies, p.call.newest = false, 0, true
 }
@@ -160,7 +160,7 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 	return strings.Fields(string(reply)), orNil(err)
 }
 
-// servePublish is PlacedRows.Publish at a member. The location that has the connection has checked the caller's rights.
+// servePublish is PlacedRows.Publish at a location of the region. The location that has the connection has checked the caller's rights.
 func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	c := &Call{Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric}
 	info, err := s.Find(c, in.Region)

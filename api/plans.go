@@ -76,7 +76,7 @@ func collectionsOf(f *fabric.Fabric) (n int64) {
 	return n
 }
 
-// checkCountLimit refuses to create something of which the tenant has reached its limit. The planet's administrator is exempt.
+// checkCountLimit refuses to create something of which the tenant has reached its limit. The installation's administrator is exempt.
 func checkCountLimit(s *Service, c *Call, name string, count func() int64) error {
 	if c.Identity.Admin() {
 		return nil

@@ -13,7 +13,7 @@ import (
 
 // Functions and pipelines can have more rights than a caller. These checks keep a caller from steering them through their streams or saved queries.
 
-// mayRequest refuses callers who publish to the request stream of a function
+// mayRequest refuses callers who publish to the stream of outgoing HTTP requests of a function
 // with secrets, unless they administer the fabric: a request can refer to the
 // secrets, and is sent with their values. The outboxes of pipelines and the
 // timers of functions have their own rules.
@@ -99,7 +99,7 @@ func mayCallSinks(c *Call, name, stream string) error {
 	return nil
 }
 
-// A saved query that is a sink runs with all rights in the fabric, so only
+// A saved query that is a pipeline's sink runs with all rights in the fabric, so only
 // administrators of the fabric may decide what it does. A change by another
 // caller is refused while a pipeline has the sink. The query also records who
 // made such a change, because the change may precede the deployment or be

@@ -17,7 +17,7 @@ import (
 // which declare promises (constraints of a collection). A nil member is
 // unchanged, and JSON null withdraws the promise.
 type PromisesRequest struct {
-	Strong     *value.Value // true, false or {"home": ...}
+	Strong     *value.Value // true, false or {"home": ...}: whether only one location at a time, its home, may write a document
 	Invariants *value.Value // {"unique": ..., "check": ..., "reference": ..., "increasing": ...}
 }
 
@@ -64,7 +64,7 @@ type PromisesInfo struct {
 	Strong, Invariants value.Value // in the syntax of requests
 	IsStrong           bool
 	States             []schema.State
-	Regions            map[string]placed.Promise // of a placed collection, by the names in States
+	Regions            map[string]placed.Promise // for a collection whose rows are stored in regions, by the names in States
 }
 
 func promisesOf(c *fabric.Collection) PromisesInfo {

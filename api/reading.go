@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// strongStore begins the transactions of queries at the level strong.
+// strongStore begins the transactions of queries at the consistency level strong (linearizable reads).
 type strongStore struct{ *rowset.Store }
 
 // Begin implements rows.Store.
@@ -29,12 +29,12 @@ func (s strongStore) Begin(ctx context.Context) (rows.Transaction, error) {
 	return t, nil
 }
 
-// readRequirement is what a read must wait for before it opens its snapshot, in addition to the wait in Begin. It comes
+// readRequirement is what a read must wait for before it opens its snapshot, in addition to the wait in Service.Begin. It comes
 // from the request's consistency level, or else from the collection's default.
 type readRequirement struct {
 	strong      bool           // the read must see every write that was acknowledged before the request
-	homes       []clock.Origin // the locations that may write the strong documents
-	known       clock.Vector   // the local vector before the homes were looked up
+	homes       []clock.Origin // the home (sole writing location) of each strong document that is read; nil for all locations
+	known       clock.Vector   // what this location had applied before the homes were looked up
 	whole       bool           // documents without a home must be as fresh as the home's snapshot
 	age         time.Duration  // the maximum lag of the local copy; 0 for any
 	homeMayMove bool           // another location may have become the home

@@ -15,18 +15,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionQueries connects package scatter to calls: it starts queries over regions, and answers their regional parts.
+// regionQueries connects package scatter to calls: it starts queries over regions (child fabrics at chosen locations), and answers their regional parts.
 type regionQueries struct {
 	service *Service
 	call    *Call
 }
 
 // route returns no route for a query that runs in the call's own fabric or region, as every query of a transaction does.
-func (q regionQueries) route(ctx context.Context, r query.Request, stay bool) (*scatter.Route, error) {
+func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit bool) (*scatter.Route, error) {
 	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil {
 		return nil, nil
 	}
-	return q.coordinator(0).Route(ctx, &r, stay)
+	return q.coordinator(0).Route(ctx, &r, preferSplit)
 }
 
 func (q regionQueries) coordinator(ttl time.Duration) *scatter.Coordinator {
@@ -49,7 +49,7 @@ func (q regionQueries) needed() bool {
 	return c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.Fabric.Schema().HasPlaced()
 }
 
-// start is Service.start for a query that may use placed collections.
+// start is Service.start for a query that may use placed collections, whose rows are stored in regions.
 func (q regionQueries) start(ctx context.Context, r *QueryRequest, asked query.Request) (*query.Execution, error) {
 	if !q.needed() {
 		return q.service.start(ctx, q.call, asked)
@@ -57,7 +57,7 @@ func (q regionQueries) start(ctx context.Context, r *QueryRequest, asked query.R
 	s, c, final := q.service, q.call, asked
 	gather, err := q.prepare(ctx, r, &final)
 	if err != nil {
-		if e := AsError(err); e.Code == WrongScope && e.Region != "" { // it starts again, and counts there
+		if e := AsError(err); e.Code == WrongScope && e.Region != "" { // the query restarts in that region, and is counted there
 			return nil, e
 		}
 		s.counts.started.Add(1)
@@ -71,7 +71,7 @@ func (q regionQueries) start(ctx context.Context, r *QueryRequest, asked query.R
 	return run, err
 }
 
-// withinScope refuses a write to another scope before the query runs, because ignoreErrors would hide the refusal of each row.
+// withinScope refuses a write outside the call's own fabric or region before the query runs, because ignoreErrors would hide the refusal of each row.
 func (q regionQueries) withinScope(access func(string, bool) error) func(string, bool) error {
 	f, selected := q.call.Fabric, q.call.onlyRegion
 	return func(collection string, write bool) error {
@@ -103,7 +103,7 @@ func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, asked *quer
 	}
 	work := &q.call.work
 	began := work.Now()
-	defer func() { work.Exclude(work.Now() - began) }() // the members charge their own time
+	defer func() { work.Exclude(work.Now() - began) }() // the regions' locations charge their own time
 	return q.coordinator(r.TTL).Open(ctx, route.Plan, asked)
 }
 
@@ -184,7 +184,7 @@ func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind val
 		c.work.Budget = permit.Account
 	}
 	if m.Cursor != "" {
-		awaited := c.stable // by the first page
+		awaited := c.stable // if set, the first page has already waited for all locations
 		if b, err = s.NextBatch(ctx, c, m.Cursor, ""); err == nil && c.stable && !awaited {
 			err = s.awaitDurability(ctx, c, false)
 		}
