@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Regions has the verbs that manage the regions of the call's fabric.
+// Regions has the verbs that manage the regions of the call's fabric (database). A region is a child fabric that only its member locations store.
 type Regions struct {
 	Service *Service
 	Call    *Call
@@ -51,7 +51,7 @@ func (r Regions) Get(name string) (regional.Info, error) {
 // URLs returns the addresses of the members of a listed region, the nearest first.
 func (r Regions) URLs(name string) []string { return r.Service.Regions.URLs(r.ref(name)) }
 
-// Public returns the public fields of a region in the collections that the caller may know of.
+// Public returns the fields by which locations outside a region may group its aggregates, in the collections that are visible to the caller.
 func (r Regions) Public(info *regional.Info) []string {
 	return slices.DeleteFunc(slices.Clone(info.Public), func(field string) bool {
 		collection, _, _ := strings.Cut(field, ".")
@@ -59,7 +59,7 @@ func (r Regions) Public(info *regional.Info) []string {
 	})
 }
 
-// Placements returns the placements of the collections and streams that the caller may know of.
+// Placements returns the rules that assign rows to regions, for the collections and streams that are visible to the caller.
 func (r Regions) Placements() map[string]*region.Placement {
 	placements := map[string]*region.Placement{}
 	if schema := r.Call.Fabric.Schema(); schema.HasPlaced() {
@@ -90,7 +90,7 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 	return orNil(admin.Create(ctx, r.ref(name), settings))
 }
 
-// check validates settings, and the limits for a number of new regions.
+// check validates settings, and checks that the limits leave room for added new regions.
 func (r Regions) check(settings regional.Change, added int) (regional.Admin, error) {
 	s := r.Service
 	if err := settings.Check(); err != nil {
@@ -192,12 +192,12 @@ func (r Regions) forget(fabrics ...string) {
 		s.states.drop(tenant, name)
 		s.Compute.dropLog(tenant, name)
 	}
-	there := func(o lease.Owner) bool { return o.Tenant == tenant && slices.Contains(fabrics, o.Fabric) }
-	s.cursors.Evict(there)
-	s.transactions.Evict(there)
+	inDropped := func(o lease.Owner) bool { return o.Tenant == tenant && slices.Contains(fabrics, o.Fabric) }
+	s.cursors.Evict(inDropped)
+	s.transactions.Evict(inDropped)
 }
 
-// refuseRegion keeps the routes of fabrics away from the fabric of a region.
+// refuseRegion refuses the name of a region's child fabric, which the verbs that manage fabrics must not touch.
 func refuseRegion(name string) error {
 	if _, regionName := region.SplitFabric(name); regionName != "" {
 		return Fail(FabricNotFound, "%s; to change a region, use `selvedge region`", quote(name))

@@ -37,8 +37,8 @@ func replayReceipt(ctx context.Context, c *Call, writes []fabric.Write, stored f
 	return stored, nil
 }
 
-// redactRevisions replaces the revisions of a result with those that the caller sees. If the document has changed
-// since, they have no hash.
+// redactRevisions replaces the revisions of a result with those that the caller sees, because the content hash in a revision could
+// reveal hidden fields. A revision that is no longer current gets the hash 0.
 func redactRevisions(ctx context.Context, c *Call, collection string, r *fabric.Result) {
 	if p := c.Rights.Collection(collection); r.Rev != "" && (!p.HidesFields() || !p.Right().Has(policy.Read)) {
 		return

@@ -24,7 +24,7 @@ type Request struct {
 	Call      *Call // empty at first; the request path fills it in for the verb
 	Codec     Codec // nil if the gateway has decoded the whole request and writes the reply after Do
 
-	Resource    string // the fabric, collection or query worker that the right applies to
+	Resource    string // the fabric, collection or saved query that the right applies to
 	Transaction string // the id of the transaction that the client names
 	Peer        string // the client's address, for the audit log
 	BodyBytes   int    // received before admission, which charges them to the tenant
@@ -37,7 +37,7 @@ type Request struct {
 	// caller. The audit log then records a refusal too.
 	NotFoundIsRefusal bool
 
-	// Visit is set by a gateway that can forward the request to another machine of the location. The gateway must leave it after Do.
+	// Visit is set by a gateway that can forward the request to another machine of the location. The gateway must call its Leave after Do.
 	Visit *routing.Visit
 	// Detour is routing.ErrMoving or a *routing.Elsewhere if Do has not run the request. Nothing is then answered, counted or audited.
 	Detour error
@@ -49,10 +49,10 @@ type Request struct {
 	started    time.Duration
 	scope      scopeChoice
 	permit     ratelimit.Permit // of the end user or the public function
-	ticketed   bool             // the credential is a feed ticket
+	ticketed   bool             // the credential is a feed ticket: a short-lived token that only opens change feeds
 	ticketFor  string           // the feeds that the ticket covers
 	forwarded  bool             // another location has answered, and has written the audit entry
-	tentative  bool             // the gateway repeats the parts of a refused request, and those are audited
+	tentative  bool             // set by TryWrites: a refusal is not audited, because the gateway then repeats each write alone
 	unfinished bool             // Do has not returned, so a Close comes from a panic
 	auditedErr error            // of a nested operation, whose entry stands for the whole request
 }
@@ -118,7 +118,7 @@ func (r *Request) runOrForward(verb Verb) error {
 		return r.Detour
 	}
 	if err != nil && r.Call.remote != nil && r.Codec != nil {
-		if err = r.forward(); err == nil && !r.forwarded { // the copy has arrived
+		if err = r.forward(); err == nil && !r.forwarded { // this location has finished copying the fabric
 			err = r.run(verb)
 		}
 	}
@@ -180,7 +180,7 @@ func (r *Request) TryWrites(ctx context.Context, id string, verb Verb) error {
 
 func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bool, verb Verb) error {
 	if routes := r.service.Routes; routes != nil {
-		if err := routes.Sync(ctx); err != nil { // the owner may just have revoked a right
+		if err := routes.Sync(ctx); err != nil { // the machine that leads this location may just have revoked a right
 			return Wrap(ShuttingDown, err)
 		}
 		routes.Charge(routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, routing.RequestWork)
@@ -278,7 +278,7 @@ func (r *Request) authenticate() error {
 	r.Envelope.Data, r.Envelope.metrics = r.Operation.Data, r.Operation.Metrics
 	err := r.identifyAndOpen()
 	if err == nil && r.Operation.Fabric && r.Envelope.Session != "" && !r.scope.chosen && r.router().applies() {
-		// The first region of the fabric has arrived with what the session had seen.
+		// The fabric's first region arrived during the wait for the session, so the request must be routed again.
 		if *r.Call = (Call{}); r.Visit != nil {
 			r.Visit.Leave()
 		}
@@ -325,8 +325,8 @@ func (r *Request) checkTicket() error {
 	}
 }
 
-// parseSystemDurability applies Selvedge-Durability to the planet's system
-// fabric, if the operation writes there.
+// parseSystemDurability applies the header Selvedge-Durability to the system fabric of the planet (the whole installation),
+// if the operation writes there.
 func (r *Request) parseSystemDurability() error {
 	if !r.Operation.WritesSystem || r.Envelope.Durability == "" {
 		return nil
@@ -384,7 +384,7 @@ func (r *Request) admitTenant(ctx context.Context) error {
 func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 	c := r.Call
 	if c.speculative {
-		return r.acceptSpeculative() // its level waits for no location
+		return r.acceptSpeculative() // its consistency level needs no wait for other locations
 	}
 	if !wrote {
 		if err := c.checkStrongRead(); err != nil {
@@ -402,7 +402,7 @@ func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 	return r.Recheck()
 }
 
-// confirmFailure is Confirm for an error reply: what a stable read does not find must be absent at every location.
+// confirmFailure is Confirm for an error reply: at the consistency level stable, "not found" must hold at every location.
 func (r *Request) confirmFailure(err error) error {
 	if !r.Call.needsOthers() || r.context().Err() != nil || AsError(err).Status >= http.StatusInternalServerError {
 		return err

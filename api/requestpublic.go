@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// OpenPublic routes and admits a request without credentials to a public function. An empty tenant in the envelope is the planet's own.
+// OpenPublic routes and admits a request without credentials to a public function. An empty tenant in the envelope means the operator's tenant.
 func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Function, err error) {
 	s, c, e := r.service, r.Call, r.Envelope
 	c.Tenant, c.FabricName = cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)

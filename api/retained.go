@@ -26,7 +26,7 @@ func (p *Publication) CheckTopic(c *Call) error {
 	return nil
 }
 
-// PublishAll publishes messages to several streams in one transaction, together with the records of their sessions.
+// PublishAll publishes messages to several streams in one transaction, together with writes to the stored state of MQTT sessions (records).
 func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, records ...fabric.RecordWrite) error {
 	if c.joined != nil {
 		return Fail(TransactionOperation, "messages are published by themselves, or by an atomic batch")
@@ -77,7 +77,7 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		_, err := s.service.commitAsCaller(ctx, c, t)
 		return orNil(err)
 	}
-	// The right to publish is the right to retain: the collection belongs to the stream.
+	// The right to publish includes the right to retain, so this commit checks no rights on the collection of retained messages.
 	receipt, err := c.Fabric.Commit(ctx, t)
 	if err != nil {
 		return AsError(err)

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// FieldRights holds the rights of one bounded counter: by how much each
+// FieldRights holds the escrow ("rights", unrelated to permissions) of one bounded counter: by how much each
 // location may change it without asking the others.
 type FieldRights struct {
 	Field string

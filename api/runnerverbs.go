@@ -17,14 +17,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RunnerVerbs is the part of compute.Database that runs no code. It uses the verbs of clients, so that runners meet the same checks and limits.
+// RunnerVerbs is the part of compute.Database that runs no user code. It uses the verbs of clients, so that runners meet the same checks and limits.
 type RunnerVerbs struct {
 	service      *Service
 	tenant, name string
 	fabric       *fabric.Fabric
 }
 
-// ForRunners returns the verbs for the runners of a fabric.
+// ForRunners returns the verbs for the runners of a fabric: the background tasks that drive its triggers and pipelines.
 func (s *Service) ForRunners(tenant, name string, f *fabric.Fabric) *RunnerVerbs {
 	return &RunnerVerbs{s, tenant, name, f}
 }

@@ -64,7 +64,7 @@ func (s *Scopes) Resolver(c *Call) regional.Resolver {
 	}}
 }
 
-// Outside returns the error that sends a client to the members of a region.
+// Outside returns the error that redirects a client to the members of a region: the locations that store it.
 func (s *Scopes) Outside(c *Call, info regional.Info) error {
 	reason := "its policy for other locations is " + string(cmp.Or(info.Outside, region.Refuse))
 	if info.Outside == region.Forward {
@@ -111,7 +111,7 @@ func (s *Scopes) callerOf(c *Call) regionalCaller {
 		Unrestricted: c.Rights == nil, InFunction: c.InFunction}
 }
 
-// Enter returns the same caller in a region of this location, once that has what the session has seen. It does not apply the region's policy.
+// Enter returns the same caller in the local copy of a region, once that has caught up with the session. It does not enforce the region.Policy.
 func (s *Scopes) Enter(ctx context.Context, c *Call, name string) (*Call, error) {
 	info, err := s.Find(c, name)
 	if err != nil {
@@ -134,7 +134,7 @@ func (s *Scopes) Caller(c *Call) []byte {
 	return b.Bytes()
 }
 
-// Resume is Enter at the member that a call of the directory has reached. The rights are those that this location knows.
+// Resume is Enter at the receiving end of a call to a region; caller comes from Caller. The rights are those that this location knows.
 func (s *Scopes) Resume(ctx context.Context, in regional.Inbound, caller []byte) (*Call, error) {
 	var decoded regionalCaller
 	if err := gob.NewDecoder(bytes.NewReader(caller)).Decode(&decoded); err != nil {
@@ -179,7 +179,7 @@ func (s *Scopes) bindParent(c *Call) error {
 	return nil
 }
 
-// awaitParent waits until the parent has what the session has seen of it. Other levels apply only to the scope that answers.
+// awaitParent waits until the parent has what the session has seen of it. Other consistency levels apply only to the scope that answers.
 func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) error {
 	l, err := parseLevel(e.Consistency)
 	if err != nil || !l.session || e.Session == "" {
@@ -250,7 +250,7 @@ func (s *Scopes) Send(ctx context.Context, r *Request, name string, part *forwar
 	return reply, orNil(err)
 }
 
-// MergeSession adds the session of a part's reply to that of the call.
+// MergeSession adds the session token in a reply from Send to the call's session. For lost, see Call.lost.
 func (s *Scopes) MergeSession(c *Call, token, lost string) {
 	c.others = c.others.With(token, c.Tenant, c.FabricName)
 	if lost != "" && !slices.Contains(c.lost, lost) {

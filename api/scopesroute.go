@@ -16,27 +16,27 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file is the part of the request path that chooses between a fabric and its regions. It runs before the choice of a machine.
+// This file is the part of the request path that chooses the scope: the parent fabric or one of its regions. It runs before the choice of a machine.
 
 // Target is what the address of a request says about the rows that it concerns. Empty fields say nothing.
 type Target struct {
 	Collection, Key string
 	From            string // the vertex whose outgoing edges it lists
 	Lease           string // the cursor or transaction that it continues
-	Region          string // a parameter that stands for the header; a fabric without regions does not know it
-	Spreads         bool   // the gateway can split the request over the regions of a placed collection
+	Region          string // a parameter in place of the header Selvedge-Region; a fabric without regions ignores it
+	Spreads         bool   // the gateway can split the request over the regions of a placed collection (one whose rows are stored in regions)
 }
 
 // scopeChoice is how a request was routed.
 type scopeChoice struct {
 	chosen   bool
 	region   string // the chosen region, once it is known to exist
-	location string // has the cursor or transaction
+	location string // the location that holds the cursor or transaction
 	redirect string // the region that a first attempt in the parent has named
-	global   bool   // the request is about one global collection
+	global   bool   // the request is about one global collection: one without a placement, stored in the parent
 }
 
-// errAtMember ends the attempt to run a request here. Request.runOrForward then sends it to a member of its region.
+// errAtMember ends the attempt to run a request here. Request.runOrForward then sends it to a member: a location that stores its region.
 var errAtMember = errors.New("the request runs at a member of its region")
 
 // scopeRouter chooses the scope of one request.
@@ -286,7 +286,7 @@ func holdsRegionalRows(coll *fabric.Collection) bool {
 	return coll.Placement != nil || !strings.HasPrefix(coll.Name, "_")
 }
 
-// redirects reports whether a query or a script has found, without any effect, that it belongs into a region. It then resets the request.
+// redirects reports whether a query or a script failed without effect because it must run in a region. If so, it resets the request for a retry.
 func (s scopeRouter) redirects(err error) bool {
 	r := s.request
 	class := r.Operation.Regional
@@ -312,7 +312,7 @@ func (s scopeRouter) needsMember(err error) bool {
 }
 
 // mayRelay reports whether a location that still copies a fabric may pass the request on. It knows no placements yet, and the
-// location that it chooses may be an outsider.
+// location that it chooses may be outside the region of the rows.
 func (s scopeRouter) mayRelay() bool {
 	c := s.request.Call
 	return s.request.Operation.Regional == operation.InParent || parentName(c.FabricName) != c.FabricName ||

@@ -16,7 +16,7 @@ import (
 // This file refuses or delays reads of a data subject (a person's rows in a region) that is moving, moved or erased. Package fabric checks writes.
 
 const (
-	moveWait   = 5 * time.Second
+	moveWait   = 5 * time.Second // how long a request is retried while its subject moves
 	scopePause = 50 * time.Millisecond
 )
 
@@ -64,7 +64,7 @@ func (s scopeRouter) repeatable() bool {
 
 func (s scopeRouter) runChecked(verb Verb) error {
 	r := s.request
-	if r.Operation.ReadOnly() || r.Call.Idempotency == "" { // a repeated write gets its first reply, or the client would repeat it under the new name
+	if r.Operation.ReadOnly() || r.Call.Idempotency == "" { // a retry must get its first reply, or the client would write again in the new region
 		if err := s.checkSubject(); err != nil {
 			return err
 		}

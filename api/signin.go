@@ -11,12 +11,12 @@ import (
 // Accounts configures sign-in with an OpenID Connect provider.
 type Accounts struct {
 	Provider *provider.Provider
-	Name     string // the provider's display name
-	Begin    string // the URL at which sign-in starts
-	Tenant   string // the tenant of its users; empty for the planet's own
-	ByEmail  bool   // users are found by their e-mail address, else by their name
-	Roles    map[string]map[string][]string
-	Create   bool
+	Name     string                         // the provider's display name
+	Begin    string                         // the URL at which sign-in starts
+	Tenant   string                         // the tenant of its users; empty for the operator's tenant
+	ByEmail  bool                           // users are found by their e-mail address, else by their name
+	Roles    map[string]map[string][]string // by group at the provider, then by fabric
+	Create   bool                           // sign-in creates an unknown user who has a role
 }
 
 // SignInAttempt is what a browser keeps while the user is at the provider. SignInAnswer is what the provider sends back.

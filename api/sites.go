@@ -85,5 +85,5 @@ func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Si
 	return current, r.admitTenant(ctx)
 }
 
-// CheckDownload ends an admitted visit at the tenant's reserve, which parallel downloads could otherwise use up.
+// CheckDownload fails an admitted visit once only the last quarter of the tenant's egress limit is left. Parallel downloads could otherwise use it up.
 func (s *Sites) CheckDownload(c *Call) error { return c.work.Tenant.CheckEgressReserve() }

@@ -14,7 +14,7 @@ type Consumers struct{ service *Service }
 // ConsumersOf returns the verbs of consumers of a location.
 func ConsumersOf(s *Service) Consumers { return Consumers{s} }
 
-// StreamConsumer receives messages of a local subscription. Only one goroutine
+// StreamConsumer receives messages of a local subscription (one that other locations do not share). Only one goroutine
 // may call Next; the other methods are safe for concurrent use.
 type StreamConsumer struct {
 	*delivery.Consumer

@@ -19,7 +19,7 @@ type passwords struct {
 
 const (
 	passwordPurpose = "stream/"
-	maxPasswords    = 100_000 // the most that may be used per minute
+	maxPasswords    = 100_000 // the most that are remembered; each stays for at least twice its lifetime
 )
 
 // Password makes a password that opens one WebSocket of a stream within a

@@ -21,7 +21,7 @@ import (
 )
 
 // A stream is a collection that holds messages. Streams and other collections
-// share one namespace, the same rights, and the plan's limit on collections.
+// share one namespace, the same rights, and the tenant's limit on collections.
 
 // Streams has the verbs of streams.
 type Streams struct{ service *Service }
@@ -98,7 +98,7 @@ func RetentionText(d time.Duration) string {
 // StreamInfo describes a stream.
 type StreamInfo struct {
 	Name      string
-	Local     bool
+	Local     bool // not replicated: each location has its own messages
 	Retention time.Duration
 	Compact   bool // the last message of each key is kept beyond the retention
 	// Placement is nil unless the messages are stored in regions.
@@ -243,7 +243,7 @@ type StreamMessage struct {
 	receipt    stream.Receipt // its ID is set for all messages that are read, its Holder for pulled ones
 }
 
-// MessageTag says how a message was published over MQTT, or that it is a fault.
+// MessageTag says how a message was published over MQTT, or that it is a fault: the record of an input that a function or pipeline failed on.
 type MessageTag = delivery.Tag
 
 func toStreamMessage(m *delivery.Message) StreamMessage {
@@ -345,7 +345,7 @@ func (s Streams) PublishUnchecked(c *Call, name string, m StreamMessage) error {
 	return c.joined.publish(name, batch)
 }
 
-// Rooms checks a right on a stream, and returns the rooms of its fabric. local says that the stream is local.
+// Rooms checks a right on a stream, and returns the presence rooms of its fabric. local says that the stream is not replicated.
 func (s Streams) Rooms(c *Call, name string, right policy.Right) (_ *presence.Rooms, local bool, _ error) {
 	v, coll, err := streamFor(c, name, right)
 	if err != nil {

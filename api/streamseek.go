@@ -13,7 +13,7 @@ type SeekRequest struct {
 	DryRun               bool   // changes nothing
 }
 
-// Seek moves a subscription back, to deliver messages again, or forward, to skip them, and describes the result. Its consumers end, and can
+// Seek moves a subscription back, to deliver messages again, or forward, to skip them, and describes the result. Its consumers are disconnected, and can
 // join again.
 func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (SubscriptionInfo, error) {
 	if r.After == "" {

@@ -9,7 +9,7 @@ import (
 
 // MQTTSessions shows persistent MQTT sessions as subscriptions of the streams that they read. Package api checks the rights before it calls a method.
 type MQTTSessions interface {
-	// List describes up to limit sessions, or just the one whose name is in the parameter only.
+	// List describes up to limit sessions. A non-empty only selects the session of that name.
 	List(ctx context.Context, c *Call, streamName, only string, limit int) ([]SubscriptionInfo, error)
 	Count(c *Call, streamName string) (int, error)
 	Remove(ctx context.Context, c *Call, streamName, name string) error

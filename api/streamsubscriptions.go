@@ -22,7 +22,7 @@ type SubscriptionInfo struct {
 	Consumers  int             // at this location
 	Backlog    int64           // messages that are not acknowledged
 	Skipped    int64           // messages that retention removed before they were acknowledged
-	Partitions []PartitionInfo // of a global subscription: those that were claimed or have a backlog
+	Partitions []PartitionInfo // of a global subscription (shared by all locations): those that a location has claimed or that have a backlog
 	Worker     bool            // it belongs to a function or pipeline, so no caller can use or change it
 }
 
@@ -163,7 +163,7 @@ func (s Streams) Subscription(ctx context.Context, c *Call, streamName, name str
 	return all[0], nil
 }
 
-// subscriptions describes all subscriptions of a stream, or just the one whose name is in the parameter only.
+// subscriptions describes all subscriptions of a stream. A non-empty only selects the subscription of that name.
 func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only string, maxSessions int) (out []SubscriptionInfo, err error) {
 	v, coll, err := streamFor(c, streamName, policy.Read)
 	if err != nil {
@@ -254,7 +254,7 @@ func (s Streams) SkipBacklog(ctx context.Context, c *Call, streamName, name, to 
 	})
 }
 
-// ForEachSubscription runs Unsubscribe or another verb for the subscriptions with a name in all streams. Without a name it runs for all subscriptions
+// ForEachSubscription runs Unsubscribe or another verb for the subscription called name in every stream. An empty name selects all subscriptions
 // except those of functions and pipelines. It continues after an error, and returns the first.
 func (s Streams) ForEachSubscription(ctx context.Context, c *Call, name string, verb func(streamName, name string) error) error {
 	streams, err := s.List(ctx, c)

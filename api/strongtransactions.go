@@ -15,7 +15,7 @@ import (
 
 // awaitAllHomes waits until this location has every write to some collections
 // that was acknowledged before the call. It ignores collections that are not
-// strong. A wait can reveal that a home (the one location that may write a
+// strong (linearizable). A wait can reveal that a home (the one location that may write a
 // document) has moved, so it repeats until no new location appears.
 func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) error {
 	var homesToAsk []clock.Origin
@@ -46,8 +46,8 @@ func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) err
 	}
 }
 
-// severalHomes reports whether no single location can show some collections as
-// of one moment. An empty list means all collections.
+// severalHomes reports whether the strong documents of the named collections may have different homes, so that no single location
+// has a current snapshot of them. An empty list means all collections.
 func severalHomes(c *Call, names []string) bool {
 	var homes []clock.Origin
 	for _, name := range names {
@@ -103,8 +103,8 @@ func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) 
 	return t.checkReadLevel(c)
 }
 
-// confirmJoined runs before the reply to a request in an interactive transaction. The reply must not refuse a write, or at the level
-// strong show a document, because of a stale copy.
+// confirmJoined runs before the reply to a request in an interactive transaction. It keeps a stale local copy from causing
+// the refusal of a write or, at the level strong, a stale read.
 func confirmJoined(ctx context.Context, c *Call, wrote bool) error {
 	err := c.joined.state.Tx().ConfirmRecent(ctx, turnOf(c), c.joined.lagging)
 	if err == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// SubjectLimits sets and enforces the limits that each end user (subject) of a fabric has.
+// SubjectLimits sets and enforces the limits of each subject: an end user of a fabric, who has a ticket or an external token but no user record.
 type SubjectLimits struct {
 	limiter *ratelimit.Limiter
 	fabrics Fabrics
@@ -70,7 +70,7 @@ func (l SubjectLimits) ticketFabric(c *Call) (_ *fabric.Fabric, name string) {
 	return nil, name
 }
 
-// hasLimits reports whether the caller has limits. Its requests then run on the fabric's machine, which has its account.
+// hasLimits reports whether the caller has limits. Its requests then run on the fabric's machine, which has its ratelimit.Account.
 func (l SubjectLimits) hasLimits(ctx context.Context, c *Call) bool {
 	_, limits, err := l.find(ctx, c)
 	return err != nil || limits != ratelimit.Limits{}
@@ -124,7 +124,7 @@ func (r *Request) admitSubject(ctx context.Context) (err error) {
 	return err
 }
 
-// checkReserve refuses a caller that can have no limits of its own if only the tenant's reserve is left.
+// checkReserve refuses a caller that can have no limits of its own if only the reserve, the last quarter of a tenant's limit, is left.
 func (r *Request) checkReserve() error {
 	if err := r.service.tenants.CheckReserve(r.Call.Tenant); err != nil {
 		return AsError(limitError(r.Call, err)).WithHelp("Static files, and tickets at a location without their fabric, cannot use the last quarter of the tenant's limit. " +

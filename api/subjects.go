@@ -15,7 +15,7 @@ type Subjects struct {
 	Region  string
 }
 
-// Move begins a move unless it has begun, and returns its progress. id is that of an earlier reply, or empty.
+// Move starts moving a subject to the region to, unless that has begun, and returns the progress. id is that of an earlier reply, or empty.
 func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value, error) {
 	source, err := s.Regions.Get(s.Region)
 	if err == nil {
@@ -36,7 +36,7 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 	return s.call(ctx, "subject.move", value.Object().With("subject", value.String(subject)).With("to", value.String(to)).With("id", value.String(id)))
 }
 
-// Erase begins an erasure unless it has begun, and returns the receipt so far.
+// Erase begins an erasure unless it has begun, and returns the receipt so far. now truncates the region's change history without waiting for its expiry.
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Value, error) {
 	err := s.check(subject)
 	if err == nil && now {

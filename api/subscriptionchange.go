@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// SubscriptionChange sets members of a declaration. It gets the stored declaration, or an empty one for a new subscription, and may run more than once.
+// SubscriptionChange sets fields of a declaration. It gets the stored declaration, or an empty one for a new subscription, and may run more than once.
 type SubscriptionChange func(*SubscriptionSpec)
 
 const deadLetterSuffix = "-DLQ"

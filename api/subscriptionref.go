@@ -9,7 +9,7 @@ import (
 // subscriptionRef is the subscription that a request names. It may not exist.
 type subscriptionRef struct {
 	*stream.Cursor                         // not loaded
-	global         *partition.Subscription // set by resolve if the subscription is global
+	global         *partition.Subscription // set by resolve if the subscription is global: shared by all locations
 	coordinator    *partition.Coordinator  // of the fabric
 }
 

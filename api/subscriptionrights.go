@@ -94,11 +94,11 @@ func mayConsume(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error 
 	return refuseWorkerSubscription(cursor.Name, cursor.Subscription, stored)
 }
 
-// maxPatternGroups limits the subscriptions of a caller who reads a stream only by topic patterns. They outlive the credential of a device.
+// maxPatternGroups limits the shared MQTT subscriptions (groups) of a caller who reads a stream only by topic patterns, as they outlive its credential.
 const maxPatternGroups = 10
 
-// admitSubscription enforces the limit on a stream's subscriptions of one scope. Up to the limit every caller is admitted. Beyond it, a
-// tenth more is reserved for callers who have created few, and another tenth for administrators and workers, so that one caller cannot
+// admitSubscription enforces the limit on a stream's subscriptions of one scope (local or global). Up to the limit every caller is admitted. Beyond it, a
+// tenth more is reserved for callers who have created few, and another tenth for administrators, functions and pipelines, so that one caller cannot
 // lock out the others. countOwn counts the subscriptions that the caller has created.
 func admitSubscription(c *Call, stream string, total, limit int, countOwn func(creator string) (int, error)) error {
 	byPatterns := c.Rights.HasTopics() && !c.Rights.MaySubscribe(stream, "#")

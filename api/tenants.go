@@ -81,7 +81,7 @@ func (s *Service) MeasureTenants() {
 	s.tenants.Forget(24 * time.Hour)
 }
 
-// storedBy estimates the size of a tenant's documents at this location, as JSON, and adds that of its state tables.
+// storedBy estimates the size of a tenant's documents at this location, as JSON, and adds that of its static files and state tables.
 func storedBy(fabrics Fabrics, tenant string) (total int64) {
 	for _, name := range withRegions(fabrics.ListFabrics(tenant)) {
 		f, err := fabrics.Fabric(tenant, name)
@@ -97,7 +97,7 @@ func storedBy(fabrics Fabrics, tenant string) (total int64) {
 		total += site.StoredBytes(v)
 		cells, _ := f.Streams().Tables().TotalBytes(v) // as with collections, what cannot be read is not charged
 		live, _ := livequery.StateBytes(f.Streams().Tables(), v)
-		total += max(0, cells-live) // a reader must not use up the storage of writers
+		total += max(0, cells-live) // live queries are not charged, or a reader could use up the storage of writers
 		shut(v)
 	}
 	return total
@@ -187,7 +187,7 @@ type LimitUse struct {
 	Used, Max  int64
 }
 
-// Usage returns what a tenant used at this location in the last hour, day or month. Only the planet's administrator may ask for another
+// Usage returns what a tenant used at this location in the last hour, day or month. Only the installation's administrator may ask for another
 // tenant.
 func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 	if tenant == "" {

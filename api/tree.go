@@ -9,9 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Tree is the planned route of one location's writes to the other members of a fabric.
+// Tree is the planned route of one location's writes to the other members of a fabric (the locations that hold it).
 type Tree struct {
-	Origin string
+	Origin string     // the writing location
 	Direct bool       // the fabric is a full mesh: the writing location sends to every member itself
 	Nodes  []TreeNode // each node comes after its parent, the Feeder
 }

@@ -29,7 +29,7 @@ func (u UnplacedRows) possible() (bool, error) {
 	return coll.DefinitionOnly(), u.Call.requireFullRead(u.Collection)
 }
 
-// List returns a page of the rows after the first offset. The last page is empty.
+// List returns a page of rows, after skipping offset rows. The last page is empty.
 func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value, err error) {
 	if possible, err := u.possible(); err != nil || !possible {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 type Why struct {
 	ID, Rev string // Rev is empty if the document does not exist
 	Writes  []SourceWrite
-	Settled [][]string // fields whose writes are older than the history
+	Settled [][]string // paths of fields whose writes are older than the retained history, so their source is unknown
 	Lost    []LostWrite
 }
 
@@ -140,7 +140,7 @@ func (s *Service) tryRestore(ctx context.Context, c *Call, l *fabric.LostWrite) 
 	return s.Write(ctx, c, OpReplace, l.Collection, l.Key, restoreAt(doc, path, &l.Lost), &o)
 }
 
-// restoreAt returns v with the value at path replaced by that of a conflict's side.
+// restoreAt returns v with the value at path replaced by what one of two conflicting writes (side) wrote there.
 func restoreAt(v value.Value, path value.Path, side *fabric.ConflictSide) value.Value {
 	if len(path) == 0 {
 		if side.Partial {

@@ -13,18 +13,18 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// applyBatchBytes is the size of the batches in which entries arrive: about 100 inserts.
+// applyBatchBytes is the size of the batches in which log entries arrive: about 100 inserts.
 const applyBatchBytes = 64 << 10
 
 // applyRemote compares the processor time of committing inserts with that of applying their entries at another location. Only one of
 // the two locations runs at a time, and the log travels in a file.
 func applyRemote(o Options) (r Result, err error) {
 	r.Name = "apply"
-	dir, own, err := folder(o.Dir)
+	dir, tempDir, err := folder(o.Dir)
 	if err != nil {
 		return r, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(own)) }()
+	defer func() { err = errors.Join(err, os.RemoveAll(tempDir)) }()
 	o.Dir, o.Locations, o.WAN = dir, 2, "none"
 	var log savedLog
 	if log.file, err = os.CreateTemp(dir, "log-"); err != nil {
@@ -50,8 +50,8 @@ func applyRemote(o Options) (r Result, err error) {
 // savedLog holds the entries of the first location that the second one lacks, as they would be sent.
 type savedLog struct {
 	file    *os.File
-	sizes   []int // of the batches in the file
-	past    codec.Past
+	sizes   []int      // of the batches in the file
+	past    codec.Past // the decoder's state before the next batch
 	inserts int64
 }
 
@@ -69,7 +69,7 @@ func (l *savedLog) commit(o Options) (seconds float64, err error) {
 	if err := errors.Join(senderErr, receiverErr, p.awaitCollection(ctx)); err != nil {
 		return 0, err
 	}
-	p.stop = p.stop[:1]
+	p.stop = p.stop[:1] // p.close must not close the second location again
 	if err := p.nodes[1].Close(ctx); err != nil {
 		return 0, err
 	}

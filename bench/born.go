@@ -16,7 +16,7 @@ const (
 	copyPollInterval  = 20 * time.Millisecond
 )
 
-// born measures how soon a new location is usable. It fills a fabric at one
+// born measures how soon a new location is usable. It fills a fabric (database) at one
 // location, starts a second one, adds that to the fabric, and uses it over HTTP
 // from the first moment.
 func born(o Options) (r Result, err error) {

@@ -55,7 +55,7 @@ func (p *planet) catchUp(o Options) (r Result, err error) {
 		return r, err
 	}
 	busy := startWriters(p, o.Rate)
-	busy.during.Store(true)
+	busy.during.Store(true) // latencies go to busy.copying while this is set, and to busy.before otherwise
 	applied, err := p.awaitBacklog(ctx)
 	busy.during.Store(false)
 	if err = errors.Join(err, busy.stop()); err != nil {
@@ -76,7 +76,7 @@ func (p *planet) catchUp(o Options) (r Result, err error) {
 
 // buildBacklog stops the first location, and commits single inserts at the second.
 func (p *planet) buildBacklog(ctx context.Context, entries int) error {
-	p.stop = p.stop[1:]
+	p.stop = p.stop[1:] // p.close must not close this node again
 	if err := p.nodes[0].Close(ctx); err != nil {
 		return err
 	}

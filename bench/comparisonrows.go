@@ -8,8 +8,8 @@ func comparisonTables() []table {
 }
 
 func targetRows() []row {
-	against := func(what string, target, floor float64, above, below, name string) row {
-		return row{what: what, unit: "x", target: target, floor: floor, value: ratio(above, name, below, name)}
+	against := func(what string, target, floor float64, numerator, denominator, name string) row {
+		return row{what: what, unit: "x", target: target, floor: floor, value: ratio(numerator, name, denominator, name)}
 	}
 	limit := func(what, unit string, target, floor float64, workload, name string) row {
 		return row{what: what, unit: unit, target: target, floor: floor, limit: true, value: one(workload, name)}
@@ -38,6 +38,7 @@ func targetRows() []row {
 	}
 }
 
+// bothSidesRows give the absolute figures behind the ratios of targetRows.
 func bothSidesRows() []row {
 	pair := func(what, ours, peer, theirs, name string) []row {
 		return []row{withProcessorTime(what, ours, name), withProcessorTime("the same: "+peer, theirs, name)}

@@ -1,6 +1,6 @@
 package bench
 
-// computeRows are the figures that `bench/run.sh compute` writes.
+// computeRows are the figures for functions and pipelines, which `bench/run.sh compute` writes. Workloads named go-NAME are Go benchmarks.
 func computeRows() []row {
 	beside := func(what, phase string) row {
 		return row{what: "Short calls beside a function " + what + ": p99, relative to none", unit: "x", target: 2, limit: true, value: one("functions-beside", "ratio_"+phase)}

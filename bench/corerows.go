@@ -65,7 +65,7 @@ func seriesRows() []row {
 }
 
 // footprintRows measure what a location and the console consume. A move is a transfer of log entries between
-// two locations, which the planet page animates.
+// two locations, which the console's map of all locations (the planet page) animates.
 func footprintRows() []row {
 	return []row{
 		{what: "Empty location: memory", unit: "MiB", target: 60, limit: true, value: one("footprint", "serve_new_resident_mib")},

@@ -17,6 +17,7 @@ func streamRows() []row {
 	}
 }
 
+// applicationRows measure deployment, authorisation and function calls. A membership is an attribute that a role looks up, such as the caller's teams.
 func applicationRows() []row {
 	return []row{
 		atMost("`selvedge apply` of over 50 objects without changes, with ten bundles", "ms", 500, "go-UnchangedApply", "ms"),
@@ -32,6 +33,8 @@ func applicationRows() []row {
 	}
 }
 
+// promiseTables measure the cost of promises: the constraints that a collection declares. A strong document is written only at one
+// location, its home. The rights of a location are its escrow share of a bounded counter.
 func promiseTables() []table {
 	commit := func(what, benchmark string) row {
 		r := untargeted(what, "µs", "go-"+benchmark, "us")
@@ -65,6 +68,7 @@ func promiseTables() []table {
 	}
 }
 
+// roleRows measure access control, the isolation of tenants, and idle fabrics (databases).
 func roleRows() []row {
 	rise := func(kind string) row {
 		return row{what: "Rise of the p99 of short " + kind + "s beside a tenant at full load", unit: "ms", target: 10, limit: true,
@@ -87,6 +91,7 @@ func roleRows() []row {
 	}
 }
 
+// machineRows measure a location with several machines. The owner is their leader, and a delegate is a follower that runs a fabric in its place.
 func machineRows() []row {
 	const workload = "machines"
 	againstOne := func(name string) row {

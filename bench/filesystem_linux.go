@@ -11,7 +11,7 @@ func fileSystem(dir string) string {
 	if syscall.Statfs(dir, &s) != nil {
 		return "unknown"
 	}
-	switch uint32(s.Type) {
+	switch uint32(s.Type) { // the magic numbers of statfs(2)
 	case 0xEF53:
 		return "ext4"
 	case 0x01021994:

@@ -86,7 +86,7 @@ func measureFunctions(o Options) (r Result, err error) {
 	return r, err
 }
 
-// coldStarts kills the function process, as the system may, and calls each
+// coldStarts kills the function process, as the operating system may, and calls each
 // function again. The first call starts the process, and each later one loads
 // one function.
 func (l *location) coldStarts(r *Result) error {
@@ -98,7 +98,7 @@ func (l *location) coldStarts(r *Result) error {
 	if err == nil {
 		err = process.Kill()
 	}
-	for err == nil && child != 0 { // until the location has noticed
+	for err == nil && child != 0 { // until the location has reaped the child
 		if child, err = childOf(os.Getpid()); errors.Is(err, errNoChild) {
 			child, err = 0, nil
 		}
@@ -137,7 +137,7 @@ func (l *location) coldStarts(r *Result) error {
 
 var errNoChild = errors.New("no process of functions runs")
 
-// childOf finds the process that a process has started.
+// childOf returns the pid of a child of the process parent, or errNoChild.
 func childOf(parent int) (int, error) {
 	all, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil {

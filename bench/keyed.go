@@ -19,7 +19,7 @@ const (
 		`INSERT INTO totals SELECT device, count() AS n, sum(v) AS total FROM readings WINDOW TUMBLING_TIME(1 day) GROUP BY device;`
 	slidingJob = `@App:language('2') ` + readingsSource +
 		`INSERT INTO recent SELECT avg(v) AS mean, max(v) AS highest FROM readings WINDOW SLIDING_LENGTH(%d);`
-	singleEvents = 200
+	singleEvents = 200 // published one at a time, to measure latency
 )
 
 // readings yields events of 80 bytes, ten in each millisecond, with uniformly random keys.

@@ -14,7 +14,7 @@ import (
 )
 
 // idleAfter is how long a planet (a cluster of locations) is left alone before it counts as idle:
-// fabrics go idle 10 s after their last commit.
+// its fabrics (databases) go idle 10 s after their last commit.
 const idleAfter = 20 * time.Second
 
 // maxIdleMeasurement is how long an idle planet is measured at most.

@@ -46,9 +46,9 @@ func nexmarkQueries(o Options) (r Result, err error) {
 
 // nexmarkPass runs all events through a pipeline, and commits its state to memory after each batch.
 func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
-	var cells state.Memory
+	var stored state.Memory
 	table := state.NewTable(state.NewCache(state.DefaultCacheBytes), 0)
-	table.Begin(&cells)
+	table.Begin(&stored)
 	run, err := plan.Open(table, nil)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
 		if len(out.Late) > 0 {
 			return errors.New("events came late")
 		}
-		cells.Apply(table.Changes())
+		stored.Apply(table.Changes())
 		table.Committed()
 		events = events[out.Taken:]
 	}

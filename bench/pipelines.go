@@ -116,7 +116,7 @@ func (p *pipelineFixture) await(n int64) error {
 	return nil
 }
 
-// atRate publishes at a steady rate.
+// atRate publishes rate batches per second, and records the latencies under the name of the phase.
 func (p *pipelineFixture) atRate(o Options, r *Result, phase string, rate, batch int) error {
 	published := p.read.Load()
 	work := func(_ int64, planned time.Time) { p.fail(p.publish(planned, batch)) }

@@ -1,6 +1,7 @@
 package bench
 
 // planetRows are the table rows of the benchmark with many locations, `bench/run.sh planet`.
+// An entry is one commit in the replication log. Its origin, the location that wrote it, sends it to the others over a tree of relays.
 func planetRows() []row {
 	return []row{
 		atMost("300 locations: metadata of a lone entry", "bytes", 64, "trees", "metadata_bytes"),

@@ -18,7 +18,8 @@ func (n runNotes) distinct(key string) (values []string) {
 	return values
 }
 
-// line returns the Run line of a section. If its parts ran at different commits or on different machines, it names all of them.
+// line returns the "Run:" line of a section of the report, which says where and when it was measured.
+// If its parts ran at different commits or on different machines, it names all of them.
 func (n runNotes) line() string {
 	var facts []string
 	for _, fact := range []struct{ label, key string }{{"commit ", "Selvedge"}, {"", "date"}, {"", "processor"}, {"", "memory"}, {"kernel ", "kernel"},
@@ -38,7 +39,7 @@ func (n runNotes) line() string {
 	return "Run: " + strings.Join(facts, "; ") + "." + n.lengths() + "\n\n"
 }
 
-// lengths lists the rounds and sizes, each with the parts that had them.
+// lengths returns the "Lengths:" line: the rounds, durations and data sizes, each with the parts of the run that used them.
 func (n runNotes) lengths() string {
 	var groups []string
 	for _, lengths := range n.distinct("lengths") {

@@ -19,7 +19,8 @@ import (
 
 const outsiderRequests = 21 // of each kind; the median counts
 
-// outsider is a location outside the region. Its requests do not use package client, which would send them straight to a location of the region.
+// outsider is a location that does not store the region (the rows that are restricted to some locations).
+// Its requests do not use package client, which would send them straight to a location of the region.
 type outsider struct {
 	url string
 	pid int // if it has its own process
@@ -91,7 +92,7 @@ func (o outsider) usage() (bytes, cpuMs float64, err error) {
 	return read + written, cpuMs, err
 }
 
-// sample runs work, and records in all what the process used meanwhile.
+// sample runs work, and records the bytes and the processor time that the outsider's process used during it.
 func (o outsider) sample(all samples, name string, work func() error) error {
 	bytesBefore, cpuBefore, err := o.usage()
 	if err = errors.Join(err, work()); err != nil {
@@ -103,7 +104,7 @@ func (o outsider) sample(all samples, name string, work func() error) error {
 	return err
 }
 
-// regionOutsider adds a location in its own process to a planet whose other locations form a region.
+// regionOutsider measures what a region's queries and writes cost an outsider. The outsider has its own process, and all other locations form the region.
 func regionOutsider(ctx context.Context, r *regionRun) error {
 	if r.WAN != "none" {
 		return errors.New("delays to another process cannot be emulated: leave --wan out")

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// An id is a number. In a region it is NUMBER.REGION.LOCATION, so that any location or machine can route it without state.
+// The id of a cursor, transaction or job is a number. In a region (a part of a database that only some locations store) it is
+// NUMBER.REGION.LOCATION, so that any location or machine can route it without state.
 
 // Place returns the region and the location that an id names. Both are empty for an id that was issued outside any region.
 func Place(id string) (region, location string) {

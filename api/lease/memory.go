@@ -9,7 +9,7 @@ type Memory struct {
 	bytes map[string]int64
 }
 
-// Take counts bytes. It returns false if they exceed the limit, unless they must be kept or belong to the tenant's first item.
+// Take adds bytes to a tenant's count, or returns false if that would exceed Limit. It always succeeds if must is set or the count is 0.
 func (m *Memory) Take(tenant string, bytes int64, must bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
