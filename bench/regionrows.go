@@ -14,7 +14,8 @@ func regionWorkloads() []Workload {
 	}
 }
 
-// regionRows are the figures that bench/regions.sh writes.
+// regionRows are the report rows for the results of bench/regions.sh. An outsider is a location that does not store the region.
+// A receipt collects the confirmations that one person's data is erased.
 func regionRows() []row {
 	within := func(workload, name, by string) func(figures) (float64, float64, bool) {
 		return ratio(workload, name, workload, by)

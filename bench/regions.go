@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	placedOrders   = "orders" // placed by customer, in the system fabric
+	placedOrders   = "orders" // a collection of _system; each order is stored in the region of its customer
 	homeRegion     = "eu"
 	customers      = 10_000
 	orderStatuses  = 10
@@ -53,7 +53,7 @@ func withRegions(name string, locations int, measure regionMeasurement) func(Opt
 	}
 }
 
-// createRegions creates regions and the placed collection, and returns a client of the first location once all members serve them.
+// createRegions creates regions and placedOrders, and returns a client of the first location once each region's locations serve the collection.
 func (r *regionRun) createRegions(ctx context.Context, regions ...client.Region) (*client.Client, error) {
 	c, err := client.New(client.Config{URL: r.nodes[0].URL(), APIKey: rootKey, Sessionless: true})
 	if err != nil {

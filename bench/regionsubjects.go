@@ -37,7 +37,8 @@ func regionMove(ctx context.Context, r *regionRun) error {
 	return errors.Join(awaitCount(ctx, r.members(source), 0), awaitCount(ctx, r.members(target), documents))
 }
 
-// regionReceipt erases one customer of a filled region at once, without waiting for the history to expire, and times the confirmations.
+// regionReceipt erases one customer of a filled region without waiting for old log entries to expire.
+// It measures the time until every location has confirmed the erasure.
 func regionReceipt(ctx context.Context, r *regionRun) error {
 	home := client.Region{Name: homeRegion, Locations: r.names}
 	c, err := r.createRegions(ctx, home)

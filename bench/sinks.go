@@ -64,7 +64,7 @@ func sinkCost(s *api.Service, c *api.Call, name, options string, rows int) (floa
 		}
 	}
 	env := functions.CallEnv(s, c)
-	outbox, err := env.StoredSubscriptions("pipeline-" + name + ":")
+	outbox, err := env.StoredSubscriptions("pipeline-" + name + ":") // the queue of rows that the sink has yet to send
 	if err != nil || len(outbox) != 1 {
 		return 0, errors.Join(err, errors.New("the pipeline has no outbox"))
 	}

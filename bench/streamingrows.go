@@ -1,6 +1,7 @@
 package bench
 
-// streamingRows are the figures that `bench/run.sh streaming` writes.
+// streamingRows are the report rows for the results of `bench/run.sh streaming`. A pipeline's placement partitions its events, by key or by
+// origin (the publishing location). Cells are key-value pairs of pipeline state. Parked messages are delayed ones that a subscription stores aside.
 func streamingRows() []row {
 	const rate, unit = "events_per_core_second", "events per processor second"
 	keyed := func(what, run string, target float64) row {

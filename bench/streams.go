@@ -28,7 +28,7 @@ const (
 	socketPath   = "/_ws/ws/v2/%s/persistent/demo/c8global._system/" + benchStream
 )
 
-// message is a payload that begins with a number.
+// message is a payload that begins with i in 20 digits.
 func message(i int64) []byte {
 	return append(fmt.Appendf(nil, "%020d", i), "the selvedge is the self finished edge of a woven fabric, and keeps it from fraying when it is cut from the loom; so does a log."[:messageBytes-20]...)
 }
@@ -53,7 +53,7 @@ func startStream(o Options) (*location, error) {
 	return l, nil
 }
 
-// httpClient keeps its connections.
+// httpClient returns a client whose pool is large enough to reuse the connections of many writers.
 func httpClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{MaxIdleConns: 1024, MaxIdleConnsPerHost: 1024, DisableCompression: true}}
 }
@@ -364,7 +364,7 @@ func (p *planet) reader(ctx context.Context, i int) (*api.StreamReader, error) {
 	}
 }
 
-// heap returns the live heap in bytes, after a garbage collection.
+// heap returns the bytes of the live heap and of goroutine stacks, after a garbage collection.
 func heap() float64 {
 	runtime.GC()
 	runtime.GC()

@@ -16,7 +16,7 @@ const (
 	backlogReads    = 200
 )
 
-// subscriptionWorkload measures a local and a global key-shared subscription, each with a stream of its own.
+// subscriptionWorkload measures two key-shared subscriptions, each with its own stream: a local one, and a global one, which all locations share.
 type subscriptionWorkload struct {
 	name    string
 	measure func(q *workQueue, messages int, r *Result) error
@@ -45,7 +45,7 @@ func (w subscriptionWorkload) run(l *location, o Options) (r Result, err error) 
 type workQueue struct {
 	service *api.Service
 	name    string
-	rest    time.Duration // after publishing, so that the store has finished its compactions
+	rest    time.Duration // the pause after publishing, so that the store has finished its compactions
 	backlog int
 }
 

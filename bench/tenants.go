@@ -18,12 +18,12 @@ import (
 type tenantClient struct {
 	service  *api.Service
 	envelope api.Envelope
-	metered  bool // its requests are metered, like those of a gateway
+	metered  bool // its requests count as usage, and wait for the tenant's fair share of the processor
 }
 
 const tenantFabric = "work"
 
-// planetKey may use every tenant.
+// planetKey is the operator's API key, which may act for every tenant.
 const planetKey = "_mm.root.secret"
 
 // newTenantClient makes a tenant with documents.

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/sim"
 )
 
-// trees measures replication along relay trees in a simulated planet, two thirds of whose
+// trees measures replication along relay trees in a simulated cluster, two thirds of whose
 // locations write five times a second. A fifteenth of the locations then fails.
 func trees(o Options) (r Result, err error) {
 	r.Name = "trees"

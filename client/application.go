@@ -20,7 +20,7 @@ type ApplyRequest struct {
 	Definition json.RawMessage `json:"definition"`
 	// Secrets are values for declared secrets. A secret that the fabric has already keeps its value.
 	Secrets map[string]string `json:"secrets,omitempty"`
-	// AllowDestructive permits changes that lose data or withdraw a promise.
+	// AllowDestructive permits changes that lose data or drop a constraint, such as a unique key.
 	AllowDestructive bool `json:"allowDestructive,omitempty"`
 }
 
@@ -51,7 +51,8 @@ type ApplicationDiff struct {
 	Problems  []ApplicationProblem `json:"problems,omitempty"`
 	Unmanaged []ApplicationObject  `json:"unmanaged,omitempty"` // objects that no apply has declared; they stay
 	Adopted   []ApplicationObject  `json:"adopted,omitempty"`   // existing objects that the apply begins to manage
-	// UpToDate is the applied version if an apply would only move the fabric back from its delegate, and otherwise empty.
+	// UpToDate is the applied version if the fabric already matches and runs on a follower machine of its location; otherwise it is empty.
+	// The caller can then skip Apply, which would move the fabric to the leading machine and end its connections.
 	UpToDate string `json:"upToDate,omitempty"`
 }
 
@@ -106,7 +107,7 @@ func (a Application) Definition(ctx context.Context) (definition json.RawMessage
 	return definition, err
 }
 
-// Tenant returns the tenant of the fabric, which is part of the addresses of its site and its public functions.
+// Tenant returns the tenant of the fabric, which is part of the addresses of its static files and its public functions.
 func (a Application) Tenant(ctx context.Context) (string, error) {
 	var fabric struct {
 		Options struct {

@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// AuditCollection holds the audit log. It can only be followed with Changes, as the
-// FeedConfig.Collection of a client of _system.
+// AuditCollection holds the audit log. The name is valid only as the FeedConfig.Collection
+// of Changes, on a client of the fabric _system.
 const AuditCollection = "_audit"
 
 // AuditEntry records an action or a refusal. Times are ISO 8601, in UTC.
@@ -22,8 +22,8 @@ type AuditEntry struct {
 	Tenant     string `json:"tenant,omitempty"`
 	User       string `json:"user,omitempty"`
 	APIKey     string `json:"key,omitempty"`
-	Ticket     bool   `json:"ticket,omitempty"`
-	Subject    string `json:"subject,omitempty"` // the MQTT device, if its ticket or certificate names one
+	Ticket     bool   `json:"ticket,omitempty"`  // the caller used a token with limited rights; see Ticket
+	Subject    string `json:"subject,omitempty"` // the end user or device, if its token or certificate names one
 	Of         string `json:"of,omitempty"`      // the tenant that was affected, if it differs from Tenant
 	Fabric     string `json:"fabric,omitempty"`
 	Collection string `json:"collection,omitempty"`

@@ -11,6 +11,7 @@ import (
 type Cost struct {
 	Promise string `json:"promise"` // as in strong or unique(email), or the path of a bounded counter
 	// Cost describes the cost in words: "local", "home fra: 88 ms away" or "local while rights last: 340 left here".
+	// The home is the location that must approve the write. Rights are this location's escrow share of a bounded counter; see Down and Up.
 	Cost         string  `json:"cost"`
 	Collection   string  `json:"collection,omitempty"` // set in the costs of a query
 	Location     string  `json:"location,omitempty"`   // the location that has to be asked

@@ -98,7 +98,7 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 	}
 	defaults := []string{"", "null", "false", "{}", `"session"`, `{"allowUserKeys":true,"type":"traditional"}`}
 	declared := map[string]json.RawMessage{}
-	if properties["materialized"] != nil { // its placement follows from the query
+	if properties["materialized"] != nil { // the query determines which regions store its rows
 		delete(properties, "placement")
 	}
 	for _, name := range DefinitionProperties() {
@@ -106,7 +106,7 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 			declared[name] = properties[name]
 		}
 	}
-	if string(declared["consistency"]) == `"strong"` { // it follows from the property strong
+	if string(declared["consistency"]) == `"strong"` { // implied by the property "strong"
 		delete(declared, "consistency")
 	}
 	return declared

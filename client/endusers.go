@@ -54,12 +54,12 @@ func (u EndUsers) SetIssuer(ctx context.Context, issuer Issuer) error {
 	return nil
 }
 
-// DropIssuer removes an issuer, which ends its tokens.
+// DropIssuer removes an issuer, which invalidates its tokens.
 func (u EndUsers) DropIssuer(ctx context.Context, name string) error {
 	return u.Client.do(ctx, &call{method: http.MethodDelete, path: issuerPath(name)}, nil)
 }
 
-// Revoke ends the tickets and provider tokens that a subject has now, at all locations.
+// Revoke invalidates, at all locations, the tickets (see Ticket) and provider tokens issued so far to the end user named subject.
 func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 	return u.Client.do(ctx, &call{method: http.MethodPost, path: "/ticket/revoke", body: map[string]any{"subject": subject}, repeat: repeatSafe}, nil)
 }

@@ -23,16 +23,16 @@ const (
 // location if necessary.
 type events struct {
 	client     *Client
-	silence    time.Duration
-	failed     int  // attempts since the last message
-	failovers  int  // failovers since the last message
-	failedOver bool // the last attempt caused a failover
-	down       bool // Config.Outage was notified, and no connection has succeeded since
+	silence    time.Duration // the idle timeout; 0 means defaultIdleTimeout
+	failed     int           // attempts since the last message
+	failovers  int           // failovers since the last message
+	failedOver bool          // the last attempt caused a failover
+	down       bool          // Config.Outage was notified, and no connection has succeeded since
 
 	body   io.ReadCloser // nil while not connected
 	lines  *bufio.Reader
 	cancel context.CancelFunc
-	alive  chan struct{}
+	alive  chan struct{} // resets the idle timeout
 }
 
 // retry calls try until it succeeds, is refused permanently or the context ends.
@@ -72,7 +72,7 @@ func (e *events) retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// report calls Config.Outage when an outage begins, or ends if cause is nil.
+// report calls Config.Outage once when an outage begins, and once when it ends. A nil cause marks the end.
 func (e *events) report(cause error) {
 	if outage := e.client.cfg.Outage; outage != nil && e.down != (cause != nil) {
 		e.down = cause != nil

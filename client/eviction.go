@@ -5,11 +5,11 @@ import (
 	"net/http"
 )
 
-// Eviction asks to evict locations from the planet.
+// Eviction asks to remove locations from the installation (the planet) without their cooperation.
 type Eviction struct {
 	Locations []string `json:"locations"`
-	// Replace declares that the locations have stopped for good. Other members take over their anchors, and new locations
-	// of the same names get their fabrics.
+	// Replace declares that the locations have stopped for good. New locations of the same names get their fabrics.
+	// If one of them was the anchor of a fabric (the location that decides on its membership), another location takes that role.
 	Replace bool `json:"replace,omitempty"`
 	// DryRun gives the same answer and changes nothing.
 	DryRun bool `json:"dryRun,omitempty"`

@@ -21,12 +21,12 @@ func (h Handler) path(rest string) string {
 	return functionPath(h.Name, rest)
 }
 
-// FaultRetry counts the faults that RetryFaults has passed.
+// FaultRetry counts the outcomes of RetryFaults. A fault is the stored record of an event or an outgoing request that failed.
 type FaultRetry struct {
 	Retried int `json:"retried"` // the function has handled the event, or the request is queued again
 	Failed  int `json:"failed"`  // the function has failed again, and there is a new fault
 	Skipped int `json:"skipped"` // the fault is too old, or cannot be retried
-	// Unmarked counts the skipped faults that a client or an earlier version has written.
+	// Unmarked counts the skipped faults that lack the server's fault tag, because a client or an older server wrote them.
 	Unmarked int `json:"unmarked,omitempty"`
 }
 

@@ -25,9 +25,9 @@ type Deployment struct {
 	Language string   `json:"language,omitempty"` // ts for TypeScript, wasm for a WebAssembly module in base64, empty for JavaScript
 
 	Strict  bool           `json:"strict,omitempty"`  // unsupported locale options and unhandled rejections fail the call
-	Action  bool           `json:"action,omitempty"`  // it may wait for requests and run several transactions
+	Action  bool           `json:"action,omitempty"`  // it may await outgoing HTTP requests and run several transactions
 	RunAs   string         `json:"runAs,omitempty"`   // "caller" gives it the rights of its caller
-	Tickets []string       `json:"tickets,omitempty"` // the roles for which it may issue tickets
+	Tickets []string       `json:"tickets,omitempty"` // the roles for which it may issue a Ticket
 	Limits  FunctionLimits `json:"limits,omitzero"`   // of a public function
 
 	// Only Client.Deployment sets SourceMap, Code and Versions.

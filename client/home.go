@@ -7,8 +7,8 @@ import (
 	"net/url"
 )
 
-// Home returns the only location that writes a document of a strong collection. It is empty
-// if every location writes.
+// Home returns the only location that may write a document of a strong (single-writer) collection.
+// It is empty if every location may write the document.
 func (c *Client) Home(ctx context.Context, collection, key string) (string, error) {
 	var out struct{ Home string }
 	err := c.do(ctx, &call{method: http.MethodGet, path: homePath(collection, key), repeat: repeatSafe}, &out)

@@ -20,8 +20,8 @@ type LiveQuery struct {
 }
 
 // Live opens a live query, which must be read-only. The first Next connects. Only Bind and
-// the limits of q apply. every reruns a time-dependent query even without changes, rounded
-// up to seconds; zero disables that.
+// the limits of q apply. For queries that depend on the time, every is the interval at which
+// the query reruns even without changes. It is rounded up to seconds; zero disables these reruns.
 func (c *Client) Live(q Query, every time.Duration) *LiveQuery {
 	return &LiveQuery{events: events{client: c}, query: q, every: every}
 }

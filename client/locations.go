@@ -151,7 +151,7 @@ func (c *Client) target(k *call) string {
 	case k.held != "":
 		return k.held
 	}
-	address := l.active() // a check affects only later calls, however fast it is
+	address := l.active() // read before the check starts, so that its result affects only later calls
 	if l.checkDue(c.machine.Clock.Monotonic()) {
 		c.checkAsync(l.list[0], l.recordCheck)
 	}

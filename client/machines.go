@@ -14,22 +14,22 @@ import (
 
 // The states of a Machine.
 const (
-	MachineOwner    = "owner"    // it runs the location
+	MachineOwner    = "owner"    // the leader, which runs the location
 	MachineFollower = "follower" // it keeps a copy, answers reads, and may run fabrics
 	MachineJoining  = "joining"  // it copies the data or catches up
-	MachineDrained  = "drained"  // it keeps a copy, but avoids owning and reports that it is not ready
+	MachineDrained  = "drained"  // it keeps a copy, but avoids becoming the owner and reports that it is not ready
 	MachineDown     = "down"     // it does not answer, or cannot use its disk
 )
 
 // Machine is one machine of a location that has several. For one that is down, Version and FreeBytes are the last known values, if any.
 type Machine struct {
 	Name      string `json:"name"`
-	Address   string `json:"address,omitempty"` // for the other machines; Self leaves it out
+	Address   string `json:"address,omitempty"` // for the other machines; Client.Self leaves it out
 	State     string `json:"state"`
 	Detail    string `json:"detail"` // why it should not be the owner, if so
 	Version   string `json:"version"`
 	Voter     bool   `json:"voter"`  // it counts towards a majority
-	Behind    int64  `json:"behind"` // entries of the location's raft log
+	Behind    int64  `json:"behind"` // its lag, in entries of the location's raft log
 	FreeBytes int64  `json:"freeBytes"`
 }
 
@@ -47,7 +47,7 @@ type FabricMove struct {
 	Force  bool   `json:"force,omitempty"` // ends what otherwise prevents the move: transactions, cursors, pulls, and MQTT connections with wills
 }
 
-// Machines manages the machines of a location. Its client needs a single URL, and the credentials of the planet's root.
+// Machines manages the machines of a location. Its client needs a single URL, and the credentials of the installation's operator.
 type Machines struct {
 	Client *Client
 	// HandoverTimeout is how long Drain and Remove wait for another owner. Zero means 30 seconds.
@@ -66,7 +66,7 @@ func (m Machines) do(ctx context.Context, method, path string, again repeat, bod
 	return m.Client.do(ctx, &call{method: method, path: "/_api/machines" + path, absolute: true, body: body, repeat: again}, out)
 }
 
-// List returns the machines by name. A location without machine.name has none.
+// List returns the machines by name. A location without the setting machine.name has none.
 func (m Machines) List(ctx context.Context) ([]Machine, error) {
 	var reply struct {
 		Result []Machine `json:"result"`
@@ -95,7 +95,8 @@ func (m Machines) Add(ctx context.Context, nameOrAddress string) error {
 	return m.do(ctx, http.MethodPut, "/"+url.PathEscape(nameOrAddress), repeatSafe, nil, nil)
 }
 
-// Drain takes a machine out of service until its restart or Add. It waits until the machine neither owns the location nor runs a fabric, and returns the owner's name.
+// Drain takes a machine out of service until its restart or Add.
+// It waits until the machine neither owns the location nor runs a fabric, and returns the owner's name.
 func (m Machines) Drain(ctx context.Context, name string) (owner string, err error) {
 	if err := m.do(ctx, http.MethodPost, "/"+url.PathEscape(name)+"/drain", repeatSafe, nil, nil); err != nil {
 		return "", err

@@ -56,13 +56,13 @@ func (a attempt) roundTrip(ctx context.Context) (*http.Response, error) {
 			return nil, transportError(ctx, a.at, err)
 		}
 	}
-	try, began := c.withAnswerTimeout(ctx, a.call)
-	request, err := a.request(try, &part.Fields)
+	attemptCtx, finish := c.withAnswerTimeout(ctx, a.call)
+	request, err := a.request(attemptCtx, &part.Fields)
 	if err != nil {
-		return nil, began(nil, err)
+		return nil, finish(nil, err)
 	}
 	response, err := c.http.Do(request)
-	if err = began(response, err); err != nil {
+	if err = finish(response, err); err != nil {
 		return nil, transportError(ctx, a.at, err)
 	}
 	return response, nil

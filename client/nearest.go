@@ -34,7 +34,7 @@ type NearLocation struct {
 
 // Nearest lists the locations that hold the client's fabric, by distance from a position, or
 // from the answering location if to is nil. It omits addresses that this client cannot use,
-// because a location without http.url knows only its listen address.
+// because a location without the setting http.url knows only its listen address.
 func (c *Client) Nearest(ctx context.Context, to *Position) ([]NearLocation, error) {
 	q := url.Values{}
 	if to != nil {

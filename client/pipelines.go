@@ -16,7 +16,7 @@ type Pipeline struct {
 	Active    bool                `json:"active"` // it is running; otherwise messages wait for it
 	Reads     string              `json:"reads"`
 	Writes    []string            `json:"writes"`
-	Placement string              `json:"placement"`
+	Placement string              `json:"placement"`   // how events are partitioned: origin (by publishing location), key, one (not at all) or everywhere
 	Faults    int64               `json:"faults"`      // events and rows that it could not handle
 	FaultsTo  string              `json:"faultStream"` // the stream that receives them, each with its error
 	Events    int64               `json:"events"`      // messages that it has handled
@@ -24,10 +24,10 @@ type Pipeline struct {
 	Late      int64               `json:"late"`        // events that came after their window had closed
 	Backlog   int64               `json:"backlog"`     // messages that it has not handled
 	Waits     string              `json:"waits"`       // why it is stalled at this location; empty while it runs
-	Slices    []SubscriptionSlice `json:"slices"`
-	Locations []string            `json:"locations"` // the locations that may run it; empty for all of the fabric
-	Warnings  []string            `json:"warnings"`  // effects of the deployment that its author may not expect
-	Created   []string            `json:"created"`   // streams and collections that the deployment has made
+	Slices    []SubscriptionSlice `json:"slices"`      // its partitions
+	Locations []string            `json:"locations"`   // the locations that may run it; empty for all of the fabric
+	Warnings  []string            `json:"warnings"`    // effects of the deployment that its author may not expect
+	Created   []string            `json:"created"`     // streams and collections that the deployment has made
 
 	// Regional reports that it runs in the regions of its input. Only a client of one of them (InRegion) gets its progress.
 	Regional bool `json:"regional,omitempty"`
@@ -36,9 +36,9 @@ type Pipeline struct {
 	FaultMessages int64 `json:"faultMessages"`
 
 	Bytes     int64         `json:"bytes"`           // the size of its state
-	StateLost bool          `json:"stateLost"`       // a slice has begun again without its local state
-	Watermark int64         `json:"watermark"`       // the lowest of its slices, in Unix milliseconds; 0 for none
-	HeldBy    PipelineClock `json:"heldBy,omitzero"` // the clock that holds the watermark
+	StateLost bool          `json:"stateLost"`       // a partition lost its unreplicated state and restarted empty
+	Watermark int64         `json:"watermark"`       // the lowest of its partitions, in Unix milliseconds; 0 for none
+	HeldBy    PipelineClock `json:"heldBy,omitzero"` // the slowest input, which holds the watermark back
 
 	Connections []Connection `json:"connections"`
 }

@@ -13,7 +13,7 @@ type Plan struct {
 	Limits map[string]int64 `json:"limits"`
 }
 
-// Plans lists the plans of the planet. Only the planet's operator may list or change plans.
+// Plans lists the plans of the installation. Only its operator may list or change plans.
 func (c *Client) Plans(ctx context.Context) ([]Plan, error) {
 	var answer struct {
 		Result []Plan `json:"result"`

@@ -43,7 +43,7 @@ type Invariants struct {
 	Check []string `json:"check,omitempty"`
 	// Reference has the fields that hold the key or the id of a document in another collection.
 	Reference map[string]Reference `json:"reference,omitempty"`
-	// Increasing has fields that only grow, until they are sealed.
+	// Increasing has fields that only grow, until Client.Seal freezes them.
 	Increasing []string `json:"increasing,omitempty"`
 }
 
@@ -71,7 +71,7 @@ type Promise struct {
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
 	// BrokenBy lists the documents that keep it pending.
 	BrokenBy *BrokenBy `json:"brokenBy,omitempty"`
-	// Regions is set while the promise of a placed collection is pending in some region.
+	// Regions is set if the collection is stored in regions, and the promise is pending in any of them.
 	Regions *PromiseRegions `json:"regions,omitempty"`
 }
 

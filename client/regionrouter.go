@@ -16,7 +16,7 @@ import (
 // Placement says in which regions the rows of a collection or stream are stored.
 type Placement = region.Placement
 
-// InRegion returns a client with the same identity and session whose calls run in one region of the fabric, at a member of it.
+// InRegion returns a client with the same identity and session whose calls run in one region of the fabric, at a location that stores it (a member).
 // Calls about one row need no such client, because the row names its region.
 func (c *Client) InRegion(name string) *Client {
 	other := *c
@@ -26,7 +26,7 @@ func (c *Client) InRegion(name string) *Client {
 
 const (
 	codeOutsideRegion = "outside-region"
-	maxDetours        = 8 // a data subject may have moved several times
+	maxDetours        = 8 // resends to another region; a person's rows may have moved several times (Subjects.Move)
 )
 
 // routedCall sends a call to a member of the region that it concerns.
@@ -66,13 +66,13 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" {
 			return nil, err
 		}
-		if detours > 0 && r.path == path { // the call needs several regions, and the earlier refusal is that of the location that was asked
+		if detours > 0 && r.path == path { // refused again without a redirect, so the call spans regions: report the earlier refusal
 			return nil, previous
 		}
 		if previous = err; detours == maxDetours {
 			return nil, err
 		}
-		table, _ = c.regions.load(ctx, c) // without it the refusal stands
+		table, _ = c.regions.load(ctx, c) // if this fails, the refusal is returned below
 		name = cmp.Or(r.regionIn(table), refusal.Region)
 		if r.memberOf(table, name) == c && r.at == c.URL() {
 			return nil, err
@@ -80,7 +80,8 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 	}
 }
 
-// followMove takes the new path of a data subject that has moved, if the redirect to it has ended outside its new region.
+// followMove handles a redirect to the new key of a row that Subjects.Move has moved. If the location refused the redirected request because
+// it does not store the new region, the call keeps the new path for its next attempt.
 func (k *call) followMove(response *http.Response) {
 	if response.StatusCode != http.StatusMisdirectedRequest || response.Request == nil || response.Request.Response == nil {
 		return
@@ -90,7 +91,7 @@ func (k *call) followMove(response *http.Response) {
 	}
 }
 
-// createsPlaced reports whether a POST to the path may add a region or a placed collection.
+// createsPlaced reports whether a POST to the path may add a region or a collection with a Placement.
 func createsPlaced(path string) bool {
 	first, rest, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	return rest == "" && (first == "collection" || first == "regions") || (first == "kv" || first == "streams") && !strings.Contains(rest, "/")
@@ -107,7 +108,7 @@ func (r routedCall) regionIn(table *regionTable) string {
 	return ""
 }
 
-// memberOf returns the client for the members of a region. It is the call's own client if that needs no detour.
+// memberOf returns the client for the members of a region. It returns the call's own client if the table has no route to that region.
 func (r routedCall) memberOf(table *regionTable, name string) *Client {
 	if table == nil || table.members[name] == nil {
 		return r.client
@@ -141,7 +142,7 @@ func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 	if err != nil || !slices.ContainsFunc(items, outsideRegion) {
 		return items, err
 	}
-	table, _ = c.regions.load(ctx, c) // without it the items keep their errors
+	table, _ = c.regions.load(ctx, c) // if this fails, the items keep their errors
 	if regions, bodies := table.regionsOf(r.call); len(bodies) == len(items) {
 		return original.writeParts(ctx, table, regions, bodies, items)
 	}
@@ -150,7 +151,7 @@ func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 
 func outsideRegion(item Item) bool { return item.Err != nil && item.Err.Code == codeOutsideRegion }
 
-// writeParts sends one call for each region. Given the results of an earlier attempt, it sends only what an outsider has refused.
+// writeParts sends one call for each region. Given the results of an earlier attempt, it sends only the items refused with codeOutsideRegion.
 func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions []string, bodies []json.RawMessage, earlier []Item) ([]Item, error) {
 	items, parts := make([]Item, len(bodies)), map[string][]int{}
 	copy(items, earlier)
@@ -189,7 +190,7 @@ func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions 
 	return items, nil
 }
 
-// partError is the error of each item of a failed part. Without a reply their outcome is undecided.
+// partError is the error of each item of a failed part. Without a reply their outcome is unknown.
 func partError(err error) *Error {
 	var refusal *Error
 	if errors.As(err, &refusal) {

@@ -10,15 +10,15 @@ import (
 type Region struct {
 	Name      string   `json:"name"`
 	Locations []string `json:"locations"`
-	Outside   string   `json:"outside,omitempty"` // what other locations get: refuse (the default), aggregates or forward
-	Public    []string `json:"public,omitempty"`  // the COLLECTION.FIELD by which they may group aggregates
+	Outside   string   `json:"outside,omitempty"` // access through other locations: refuse (the default), aggregates (only) or forward
+	Public    []string `json:"public,omitempty"`  // the COLLECTION.FIELD by which other locations may group aggregates
 }
 
 // RegionInfo is a region as one location sees it.
 type RegionInfo struct {
 	Region
-	URLs   []string `json:"urls"`   // of the members, the nearest first
-	Member bool     `json:"member"` // the answering location is one
+	URLs   []string `json:"urls"`   // of the region's locations, the nearest first
+	Member bool     `json:"member"` // the answering location stores the region
 }
 
 // RegionChange has new settings of a region. A zero field leaves its setting as it is; an empty Public that is not nil clears the list.

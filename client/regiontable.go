@@ -30,7 +30,8 @@ type regionTable struct {
 	expires    time.Duration
 }
 
-// table returns nil until a client has a reason to know the regions, so that other programs make no further request.
+// table returns the routing table, and reloads it if it has expired. It returns nil if none was loaded yet and the client uses neither
+// Config.Regional nor InRegion, so that programs without regions make no extra request.
 func (ts *regionTables) table(ctx context.Context, c *Client) (*regionTable, error) {
 	known := ts.known(c.cfg.Fabric)
 	if known == nil && !c.cfg.Regional && c.region == "" || known != nil && c.machine.Clock.Monotonic() < known.expires {
@@ -61,7 +62,8 @@ func (ts *regionTables) expire(fabric string) {
 	}
 }
 
-// require fails if the location does not know regions. An older one would ignore a placement, and store the rows everywhere.
+// require fails if the request has a Placement (placed) and the location's version lacks regions.
+// Such a location would ignore the placement, and store the rows everywhere.
 func (ts *regionTables) require(ctx context.Context, c *Client, placed bool) error {
 	if !placed {
 		return nil
@@ -117,7 +119,7 @@ func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMess
 	if t == nil {
 		return nil, nil
 	}
-	var path [5]string // the empty one, the route, the collection, and two more
+	var path [5]string // as in /kv/COLLECTION/value/KEY; path[0] is empty
 	for i, part := range strings.SplitN(k.path, "/", len(path)) {
 		path[i], _ = url.PathUnescape(part)
 	}

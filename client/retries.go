@@ -8,8 +8,8 @@ import (
 
 // These error numbers mean that the location which must decide the request is unreachable.
 const (
-	numHomeUnreachable   = 30020
-	numRightsUnreachable = 30029
+	numHomeUnreachable   = 30020 // the only location that may write the document
+	numRightsUnreachable = 30029 // a location with the escrow share that a bounded counter needs
 )
 
 // reportsOutage reports whether a refusal is due to a network partition. A partition usually outlasts all retries, so only

@@ -9,7 +9,7 @@ import (
 )
 
 // Role defines what its holders may do in a fabric. The rights are read, write and admin,
-// and "*" matches every collection or query worker that is not named. Omitted members allow
+// and "*" matches every collection or query worker (saved query) that is not named. Omitted members allow
 // nothing.
 type Role struct {
 	Name        string                    `json:"name,omitempty"`

@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// Guest is a participant in a room of a stream. Data is its presence state.
+// Guest is a participant in a room: a named channel of a stream for presence and unstored broadcasts. Data is the guest's presence state.
 type Guest struct {
 	ID   string          `json:"id"`
 	Data json.RawMessage `json:"data"`

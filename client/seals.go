@@ -17,8 +17,8 @@ type Seal struct {
 	Value json.RawMessage `json:"value"`
 }
 
-// Seal closes an increasing field of a document; an empty name means the only one that the collection declares. With wait it returns
-// when the result is final.
+// Seal freezes a field of a document that Invariants.Increasing declares. field may be empty if the collection declares only one.
+// With wait it returns when the result is final.
 func (c *Client) Seal(ctx context.Context, collection, key, field string, wait bool) (Seal, error) {
 	var out Seal
 	err := c.do(ctx, &call{method: http.MethodPut, path: documentPath(collection, key) + "/seal", query: sealQuery("", wait),

@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// A burst of calls leaves a session with one token for each, and a location takes only so many. So the client merges them as a
-// location would: it keeps the latest time of each origin in each fabric. Package api/session defines the format.
+// A burst of calls leaves a session with one token for each, and a location limits the tokens of a request. So the client merges them.
+// A token has a version vector for each fabric, and the merge keeps the latest time of each origin (writing location).
+// Package api/session defines the format.
 const (
 	mergeAbove         = 4  // tokens
 	maxTokens          = 12 // older locations take 16
@@ -16,7 +17,7 @@ const (
 	packedTokenVersion = 2
 	maxTokenSections   = 9
 	maxSectionRows     = 256
-	timeCountBits      = 16 // a time is milliseconds followed by a count
+	timeCountBits      = 16 // a time is milliseconds followed by a logical counter
 )
 
 type tokenRow struct{ fabric, origin, time uint64 }
@@ -55,7 +56,7 @@ func mergeTokens(tokens []string) (merged []string) {
 func appendTokens(tokens []string, sections [][]byte) []string {
 	const fullBytes = 4096 // one more section keeps a token below the 16 KiB that a location reads
 	for len(sections) > 0 {
-		raw := []byte{plainTokenVersion, 0}
+		raw := []byte{plainTokenVersion, 0} // raw[1] counts the sections
 		for ; len(sections) > 0 && raw[1] < maxTokenSections && len(raw) < fullBytes; raw[1]++ {
 			raw, sections = append(raw, sections[0]...), sections[1:]
 		}
@@ -82,7 +83,7 @@ func decodeToken(token string) (rows []tokenRow, ok bool) {
 				row.origin, row.time = r.uvarint(), r.uvarint()
 			} else {
 				row.origin += r.uvarint()
-				age := r.uvarint() // its lowest bit says that a count follows
+				age := r.uvarint() // milliseconds before newestMs, shifted left; the lowest bit says that a counter follows
 				if row.time = (newestMs - age>>1) << timeCountBits; age&1 != 0 {
 					row.time |= r.uvarint()
 				}

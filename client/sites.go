@@ -21,7 +21,7 @@ func (a Application) Files(ctx context.Context) (map[string]SiteFile, error) {
 	return answer.Result, err
 }
 
-// ReplaceFiles replaces all static files at once. It returns the path of the site at any location. Unless progress is nil, other
+// ReplaceFiles replaces all static files at once. It returns the URL path at which every location serves them. Unless progress is nil, other
 // goroutines call it during the upload.
 func (a Application) ReplaceFiles(ctx context.Context, files map[string][]byte, progress func(sent, total int64)) (string, error) {
 	contents := make(map[string][]byte, len(files))
@@ -59,7 +59,7 @@ func (a Application) RemoveFiles(ctx context.Context) error {
 	return a.Client.do(ctx, &call{method: http.MethodDelete, path: "/site", repeat: repeatSafe}, nil)
 }
 
-// SubjectLimits bound each end user at each location. Zero means no limit.
+// SubjectLimits bound each end user (the holder of a Ticket or of an Issuer's token) at each location. Zero means no limit.
 type SubjectLimits struct {
 	RequestsPerSecond    int `json:"requestsPerSecond"`
 	QueryMillisPerSecond int `json:"queryMillisPerSecond"`

@@ -20,7 +20,7 @@ const (
 // key-shared subscription, later messages of a key wait for one that failed.
 //
 // Consume retries an unreachable location, and returns when the context ends or the server
-// refuses. With a global subscription it fails over to another location of the client.
+// refuses. With a subscription of ScopeGlobal it fails over to another location of the client.
 func (s Stream) Consume(ctx context.Context, subscription string, handle func(StreamMessage) error) error {
 	return s.consume(ctx, subscription, handle, nil)
 }
@@ -65,8 +65,8 @@ func (s Stream) consume(ctx context.Context, subscription string, handle func(St
 }
 
 // handle passes the messages of a pull to the handler and reports the results to the server, even if the context has
-// ended. The messages share one lease, so once half of the lease has passed it releases the rest, before they could count
-// as failed.
+// ended. The messages share one lease, so after half of consumeLease it releases the unhandled ones, before an expiry
+// could count them as failed.
 func (s Stream) handle(ctx context.Context, subscription string, pulled Pulled, handle func(StreamMessage) error, commit committer) error {
 	defer s.keepLease(ctx, subscription, pulled.Lease)()
 	clock := s.client.machine.Clock

@@ -208,7 +208,7 @@ func (s Stream) Subscriptions(ctx context.Context) ([]SubscriptionInfo, error) {
 	return list, err
 }
 
-// ListSubscriptions is Subscriptions with the number of MQTT sessions that the list leaves out.
+// ListSubscriptions is like Subscriptions, and also returns the number of MQTT sessions that the list leaves out.
 func (s Stream) ListSubscriptions(ctx context.Context) (list []SubscriptionInfo, moreSessions int, err error) {
 	var answer struct {
 		Result       []SubscriptionInfo `json:"result"`

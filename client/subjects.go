@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Subjects moves and erases data subjects. A subject is the first two parts of a regional key, such as eu:ana.
+// Subjects moves and erases data subjects. A subject is a person with their rows.
+// Its name is the REGION:ID with which the keys of those rows begin, such as eu:ana, so a move renames it.
 type Subjects struct {
 	// Client must be set. Its calls go to a member of the subject's region.
 	Client *Client
@@ -26,7 +27,7 @@ type MoveProgress struct {
 	Problem  string `json:"problem,omitempty"` // what delays the move
 }
 
-// ErasureReceipt is the state of an erasure in each region that had the subject or was offered it.
+// ErasureReceipt is the state of an erasure in each region that had the subject or was the target of a move of it.
 type ErasureReceipt struct {
 	Complete bool          `json:"complete"`
 	Regions  []ErasurePart `json:"regions"`
@@ -50,7 +51,7 @@ type ErasureConfirmation struct {
 	At       int64  `json:"at"` // Unix milliseconds
 }
 
-// ErasureList has the closed names of a region. Its JSON is what a restore reads.
+// ErasureList lists the subjects that were erased in a region or moved out of it. The restore of a backup reads its JSON.
 type ErasureList struct {
 	Tenant  string         `json:"tenant"`
 	Fabric  string         `json:"fabric"`
@@ -60,8 +61,8 @@ type ErasureList struct {
 
 // ClosedRecord stands for a name that was erased or moved away.
 type ClosedRecord struct {
-	Record string `json:"record"`
-	Closed int64  `json:"closed"` // Unix milliseconds
+	Record string `json:"record"` // the hash of the name
+	Closed int64  `json:"closed"` // when it was erased or moved, in Unix milliseconds
 	Moved  bool   `json:"moved"`
 	Purged bool   `json:"purged"`
 }
@@ -89,7 +90,7 @@ func (s Subjects) Move(ctx context.Context, subject, to string) (string, error) 
 	}
 }
 
-// Erase erases a subject and returns the receipt so far. With now, the regions cut their history instead of waiting for its end.
+// Erase erases a subject and returns the receipt so far. With now, the regions truncate their logs instead of waiting for old entries to expire.
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (receipt ErasureReceipt, err error) {
 	err = s.post(ctx, subject, "/erasures", map[string]any{"now": now}, &receipt)
 	return receipt, err
@@ -112,7 +113,7 @@ func (s Subjects) AwaitErasure(ctx context.Context, subject string, now bool) (E
 	}
 }
 
-// Erasures returns the closed names of a region.
+// Erasures lists the subjects that were erased in a region or moved out of it.
 func (s Subjects) Erasures(ctx context.Context, regionName string) (list ErasureList, err error) {
 	err = s.Client.InRegion(regionName).do(ctx, &call{method: http.MethodGet, path: regionPath(regionName) + "/erasures", repeat: repeatSafe}, &list)
 	return list, err

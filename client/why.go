@@ -12,7 +12,7 @@ type Why struct {
 	ID      string        `json:"_id"`
 	Rev     string        `json:"_rev"` // empty when the document is not there
 	Writes  []SourceWrite `json:"writes"`
-	Settled [][]string    `json:"settled"` // fields whose writes are older than the history
+	Settled [][]string    `json:"settled"` // fields whose writes are older than the retained history, so their source is unknown
 	Lost    []LostWrite   `json:"lost"`
 }
 

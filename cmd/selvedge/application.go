@@ -137,7 +137,8 @@ func (p *projectCommands) applyCommand() *cobra.Command {
 	return c
 }
 
-// connect chooses the fabric. It refuses to guess between the manifest and the environment, since either may name production.
+// connect returns a client for the project's fabric. declared is the fabric that selvedge.yaml names, if any.
+// If the environment names a different one, connect requires --fabric, since either may be production.
 func (p *projectCommands) connect(declared string) (*client.Client, error) {
 	c, err := p.app.connect(false)
 	switch {

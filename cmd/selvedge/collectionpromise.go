@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// collectionPromiseCommand manages promises: constraints, such as unique keys, that hold across all locations.
 func (a *app) collectionPromiseCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "promise",
@@ -98,9 +99,8 @@ func (a *app) promiseAddCommand() *cobra.Command {
 	return c
 }
 
-// withPromises returns the change that adds promises (constraints of a
-// collection). The server replaces each kind that a change names, so the change
-// repeats the existing ones.
+// withPromises returns the change that adds promises. The server replaces all promises of each kind (unique, check and so on)
+// that a change names, so the change repeats the existing ones.
 func withPromises(coll *client.Collection, added *client.CollectionSpec) map[string]any {
 	change := map[string]any{}
 	if added.Strong != "" {

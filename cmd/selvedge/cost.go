@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// costCommand shows the coordination that a write needs for each constraint (promise). "Rights" are a location's escrow share of a bounded counter.
 func (a *app) costCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:   "cost COLLECTION/KEY",
