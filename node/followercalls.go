@@ -14,20 +14,20 @@ import (
 // The calls of a follower.
 const (
 	callAttach    = "attach"     // attachRequest; attachReply
-	callReadIndex = "read-index" // nothing; Node.catalog (8 bytes) and a commit
+	callReadIndex = "read-index" // nothing; Node.catalog (8 bytes) and the replicated.Commit that a read must wait for
 	callLookUp    = "look-up"    // routing.Fabric; its registration, or null if only the owner can answer for it
-	callApply     = "apply"      // a batch and the fabric's number (4 bytes); a commit
+	callApply     = "apply"      // a batch and the fabric's number (4 bytes); its replicated.Commit
 	callMark      = "mark"       // nothing; see fabric.Config.Mark
 	callMeshState = "mesh-state" // routing.Fabric; api.MeshState
-	callSendRooms = "send-rooms" // a meshEvent; rooms must know whether their frame was taken
+	callSendRooms = "send-rooms" // a meshEvent; a call, because presence rooms must know whether their frame was queued
 	callResign    = "resign"     // nothing; returns when the follower runs no fabric
 )
 
 // The calls of the owner.
 const (
-	callAdopt   = "adopt"   // adoptRequest
+	callAdopt   = "adopt"   // adoptRequest; returns when the follower runs the fabric
 	callRelease = "release" // releaseRequest; api.Carryover, or null if the fabric is in use
-	callReport  = "report"  // the feature level of the planet; followerReport
+	callReport  = "report"  // the lowest feature level of all locations; followerReport
 	callAwait   = "await"   // awaitRequest
 )
 
@@ -40,7 +40,7 @@ const (
 
 type attachRequest struct {
 	Name  string
-	Level uint32
+	Level uint32 // the follower's feature level; see package feature
 	Cores int
 }
 
@@ -48,7 +48,7 @@ type attachReply struct {
 	System registration
 	Tenant string // of the installation's root user
 	Start  uint64 // identifies this run of the owner's mesh transport
-	Level  uint32
+	Level  uint32 // the location's feature level
 }
 
 type routeChange struct {
@@ -59,8 +59,8 @@ type routeChange struct {
 type adoptRequest struct {
 	Registration registration
 	Token        replicated.Token
-	Generation   uint32
-	WallMs       int64
+	Generation   uint32 // see streamMemory.reserveGeneration
+	WallMs       int64  // the owner's clock; the follower refuses if its own differs too much
 	Carryover    *api.Carryover
 }
 
@@ -75,7 +75,7 @@ type awaitRequest struct {
 }
 
 type followerReport struct {
-	Fabrics map[string]fabricReport // of those that it runs, by id
+	Fabrics map[string]fabricReport // the fabrics that the follower runs, by id
 	Load    loadSample
 	Events  []api.Event // since the last report
 }
@@ -85,6 +85,6 @@ type fabricReport struct {
 	Token       replicated.Token
 	Fabric      fabric.Report
 	Replication replication.Status
-	Neighbours  []string
+	Neighbours  []string // the locations that the fabric needs a link to
 	Rejection   *replication.Rejected
 }

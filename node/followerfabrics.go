@@ -23,12 +23,12 @@ type followerFabrics struct {
 	node           *Node
 	owner          *rpc.Conn
 	replica        *replicated.Replica
-	sync           func(context.Context) error
-	await          func(replicated.Commit) error
-	planetLevel    atomic.Uint32
-	catalogVersion atomic.Uint64 // the owner's Node.catalog at the last read index
-	checked        sync.Map      // routing.Fabric to the catalogVersion at which the owner has last confirmed it
-	tokens         sync.Map      // the id of a delegated fabric to its replicated.Token
+	sync           func(context.Context) error   // waits until the store here has caught up with the owner's
+	await          func(replicated.Commit) error // waits until the commit is applied here
+	planetLevel    atomic.Uint32                 // the lowest feature level of all locations
+	catalogVersion atomic.Uint64                 // the owner's Node.catalog at the last read index
+	checked        sync.Map                      // routing.Fabric to the catalogVersion at which the owner has last confirmed it
+	tokens         sync.Map                      // the id of a delegated fabric to its replicated.Token
 
 	mu     sync.Mutex // held while a fabric is opened or closed
 	closed bool

@@ -107,7 +107,7 @@ func (l *followerLink) send(body []byte, maxWaiting int) error {
 func (l *followerLink) runs(h *hosted) bool { return h != nil && h.remote != nil && h.remote.to == l }
 
 func (l *followerLink) announce(change routeChange) {
-	if change.Machine == l.name { // only callAdopt makes a follower a delegate
+	if change.Machine == l.name { // a follower learns of its own fabrics only through callAdopt
 		return
 	}
 	body, _ := json.Marshal(change)     // strings cannot fail
@@ -121,7 +121,7 @@ const (
 	fabricsPerInterval = 25
 )
 
-// poll takes the follower's reports until the connection ends, and recalls the fabrics that need the owner.
+// poll takes the follower's reports until the connection ends, and takes back (recalls) the fabrics that must run on the owner.
 func (l *followerLink) poll() {
 	n, ctx := l.node, l.conn.Context()
 	var recalls sync.WaitGroup

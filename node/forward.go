@@ -88,7 +88,7 @@ func holderOf(n *Node) forwarding.Holder {
 // copying reports whether this location cannot serve the fabric from its own copy yet.
 func (h *hosted) copying() bool { return !h.fabric.Here() || !h.forwarder.Load().Local() }
 
-// maxAnnounced bounds the fabrics that the directory lists as being copied to one location.
+// maxAnnounced bounds the fabrics that the directory (in the system fabric) lists as being copied to one location.
 const maxAnnounced = 64
 
 // copiesUnderWay returns the space-separated ids of the fabrics being copied here, for the

@@ -30,7 +30,7 @@ const (
 
 // founderCheck keeps the founder, the location with mesh.create, from running a second installation (planet) after it has lost its disk.
 // An empty folder looks like a first start, so the evidence comes from the configuration, or from the other members, which probe a founder that is down.
-// A founder that is contacted before it has admitted anyone belongs to an existing planet.
+// If a peer treats the founder as a member before the founder has admitted anyone, a planet exists already.
 type founderCheck struct {
 	node     *Node
 	contacts chan string   // names a member of an existing planet

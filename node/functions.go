@@ -54,8 +54,8 @@ func (c FunctionsConfig) proxy() (*outgoing.Proxy, error) {
 	return outgoing.ParseProxy(c.Proxy, c.ProxyByName)
 }
 
-// sandboxHeapLimit is the heap size at which the garbage collector of the sandbox process runs. A collection waits for functions that are in
-// a long operation, and stops all others until then, so it should be rare. The memory of functions is outside the heap.
+// sandboxHeapLimit is the heap size at which the garbage collector of the sandbox process runs. A GC cycle pauses all functions until
+// those in a long operation have finished it, so cycles should be rare. The memory of functions is outside the heap.
 const sandboxHeapLimit = 64 << 20
 
 // engineFolder is the folder within the data folder that caches the compiled JavaScript engine, so that the sandbox process starts quickly.

@@ -69,7 +69,7 @@ func oneIf(condition bool) float64 {
 	return 0
 }
 
-// memberNames lists the members whose logs have not ended. Two incarnations of a location give one name.
+// memberNames lists the members whose logs have not ended. A location that has rejoined can be in the table twice, and is listed once.
 func memberNames(members member.Table) (names []string) {
 	for _, m := range members.Counted() {
 		names = append(names, m.Name)

@@ -28,7 +28,7 @@ type IsolatedCopy struct {
 }
 
 // OpenIsolated restores a fabric into the empty folder Data and serves it. The caller closes the copy and deletes the folder.
-// A region is named as by region.FabricName, and comes with its parent. Both Erasures and those of Newest apply to it.
+// A region is named as by region.FabricName, and comes with its parent. The erasures in both r.Erasures and r.Newest apply to it.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
 	name := fabricName{tenant, database}
 	if r.Alone, r.isolated = true, &name; r.Plan != nil {

@@ -20,7 +20,7 @@ const (
 	largeMemtables         = 2 // flushes wait long for a processor, so every store would fill all its memtables
 	largeRecentKeys        = 4096
 	largeTailBytes         = 512 << 10
-	largeHeapBytes         = 35 << 19 // heap per location under steady writes
+	largeHeapBytes         = 35 << 19 // 17.5 MiB: the heap per location under steady writes
 	largeMinLocations      = 200      // the memory limit fits at least this many locations, which leaves room for demos and functions
 )
 

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
-// machineAdmin gives the gateway the membership of the location, with errors for clients.
+// machineAdmin lets the gateway list and change the machines of the location, and translates the errors for clients.
+// The "owner" is the machine that leads the location.
 type machineAdmin struct{ members *machine.Membership }
 
 // admin returns nil in a location of one machine.

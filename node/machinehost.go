@@ -22,24 +22,24 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// machineHost gives a machine its stores and its location.
+// machineHost implements machine.Host: it opens the stores of one machine, and starts a Node there as leader or follower.
 type machineHost struct {
 	cfg    Config
 	shared shared
 	log    *slog.Logger
 	url    string
-	// forgetting is held while a location runs here. The location then destroys the keys of dropped fabrics itself, between backups.
+	// forgetting is held while this machine leads. The Node then destroys the encryption keys of dropped fabrics, between backups, in place of Maintain.
 	forgetting sync.Mutex
 	handoff    handoffWatch
-	cleaning   sync.Mutex // held while salvage files are rewritten
+	cleaning   sync.Mutex // held while salvage files (salvage.go) are rewritten
 }
 
 // ownership holds the resources of a Node on the leading machine (the owner) of a location that has several.
 type ownership struct {
 	machine.Ownership
 	url     string
-	level   uint32 // of features
-	handoff *backup.Handoff
+	level   uint32          // the location's feature level; see machinelevel.go
+	handoff *backup.Handoff // where the previous owner's continuous backup stopped, or nil
 }
 
 func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
@@ -138,7 +138,7 @@ func (h *machineHost) StartFollower(ctx context.Context, following machine.Follo
 	return f, nil
 }
 
-// newShared makes what lasts only as long as one Node.
+// newShared returns h.shared with a new state cache and sandbox process, which last only as long as one Node.
 func (h *machineHost) newShared() shared {
 	s, cfg := h.shared, &h.cfg
 	s.stateCache = state.NewCache(cfg.Limits.StateCache) // other machines have written since the last one was filled

@@ -40,7 +40,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 	}
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: sync.OnceValues(pages)}
 	var err error
-	if cfg.Mesh.Key != "" { // deriving it takes longer than the rest of a handover
+	if cfg.Mesh.Key != "" { // done once, because deriving the certificate authority takes longer than a change of leader
 		if s.authority, err = cfg.Fixture.authority(cfg.Mesh.Key); err != nil {
 			return nil, err
 		}

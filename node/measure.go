@@ -78,6 +78,7 @@ func rate(compute func(*counterSample) uint64) func(now, before *counterSample) 
 	}
 }
 
+// class reports the rate of HTTP replies whose status begins with the digit c.
 func class(c int) func(now, before *counterSample) float64 {
 	return rate(func(r *counterSample) uint64 { return r.web.Classes[c] })
 }

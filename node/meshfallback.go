@@ -12,15 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// fallbackNet dials the other machines of a location when the address in its directory entry does not answer. That address is
-// that of the last known leader, so two locations that both lose their leaders would otherwise never meet again.
+// fallbackNet dials the other machines of a location when its published address does not answer. That address belongs
+// to the last known leader, so two locations that both lose their leaders would otherwise never meet again.
 type fallbackNet struct {
 	env.Net
 	clock  env.Clock
 	others sync.Map // an address to the []string of its location's other addresses
 }
 
-// fallbackDelay is how long an address may be silent before the next one is tried beside it.
+// fallbackDelay is how long an address may be silent before the next one is tried in parallel.
 const fallbackDelay = 500 * time.Millisecond
 
 func (f *fallbackNet) learn(p place) {
@@ -71,8 +71,8 @@ func (f *fallbackNet) dialFirst(ctx context.Context, network, address string, re
 	return conn, nil
 }
 
-// meshAddresses lists the addresses of all machines for the directory, with spaces between. The earlier list stays
-// while a machine has not reported its addresses to this leader.
+// meshAddresses lists the addresses of all machines for the location's entry in the system fabric (the directory), separated by spaces.
+// It includes the earlier list until every machine has reported its addresses to this leader.
 func (o *ownership) meshAddresses(earlier string) string {
 	if o == nil {
 		return ""

@@ -113,13 +113,13 @@ func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 }
 
 // remoteRunner stands for the replication of a fabric that runs on another machine. On the owner it forwards calls to that
-// machine. On a follower it is a placeholder, and to is nil.
+// machine. On a follower it is a placeholder, and the field to is nil.
 type remoteRunner struct {
 	fabric   string
 	to       *followerLink
 	grant    *replicated.Grant
 	status   atomic.Pointer[replication.Status]
-	recalled atomic.Bool // a report has led to its recall
+	recalled atomic.Bool // the owner has begun to take the fabric back; see followerLink.poll
 }
 
 // Status implements replicator with the last report.

@@ -13,7 +13,7 @@ import (
 
 // In an installation that is too large for a full mesh, each location links to only a few others; see
 // package replication/plan. It dials the locations that the replication of any of its
-// fabrics requests.
+// fabrics requests. "Link" and "stream" both mean the mesh connection to another location.
 
 // maxCopySources bounds the locations from which a new member copies a large fabric.
 const maxCopySources = 8
@@ -86,9 +86,9 @@ func (l *linkGrace) setDialled(peers []mesh.Peer) {
 	l.asked = peers
 }
 
-// keeps reports whether a stream stays during the grace period. It excludes streams that
-// only the other end requested, which would otherwise be closed afterwards although that end
-// still wants them.
+// keeps reports whether a stream stays during the grace period. Only streams that this
+// location requested do. If it took over one that only the peer requested, it would close that
+// stream after the period, while the peer still wants it.
 func (l *linkGrace) keeps(p mesh.PeerStatus) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +111,7 @@ func (l *linkGrace) period() time.Duration {
 // others to spread the load.
 func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 	if n.shared.member != nil {
-		return members[:1] // the others have nothing yet
+		return members[:1] // the locations start together (startBarrier), so the others have no data yet
 	}
 	if len(members) <= n.shared.plans.Mesh() {
 		return members
@@ -174,7 +174,7 @@ func (d *peerUpdates) begin() bool {
 	return !d.requested
 }
 
-// more reports whether another update was requested since.
+// more reports whether another update was requested during the last one.
 func (d *peerUpdates) more() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -69,7 +69,7 @@ func startReplication(h *hosted) (stop func()) {
 	defer h.mu.Unlock()
 	clear(h.told) // a new runner knows no peers
 	h.drive()
-	return func() { h.runner().Close() } // a new incarnation replaces the runner
+	return func() { h.runner().Close() } // looked up late, because a rejoin replaces the runner
 }
 
 func startDelivery(h *hosted) (stop func()) {
@@ -154,8 +154,9 @@ func runWhenReady(ctx context.Context, h *hosted, run func(context.Context, comp
 	}
 }
 
-// handOver begins to demote the fabric at a shutdown, while the transport is still open. It stops all services but replication, and gives that
-// some time to send the last positions of global subscriptions, so that their next owners do not deliver acknowledged messages again.
+// handOver begins to demote the fabric at a shutdown, while the transport is still open. It stops all services but replication, which gets
+// some time to send the last positions of the subscriptions that all locations share. Otherwise the locations that take those over
+// would deliver acknowledged messages again.
 func (s *runningServices) handOver(ctx context.Context, f *fabric.Fabric, r *replication.Runner) {
 	s.stopAfter(1)
 	if _, shared := f.Collection(fabric.PartitionsCollection); shared && r != nil {

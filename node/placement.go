@@ -55,7 +55,7 @@ func (p placement) choose(ctx context.Context, l *listing.Listing, names []strin
 	return nil
 }
 
-// delist takes a location off the list of a fabric. The fabrics _system have no list.
+// delist takes a location off the list of a fabric. Fabrics named _system have no list: all locations hold them.
 func (p placement) delist(ctx context.Context, l listing.Listing, location string) error {
 	if l.Name == systemID {
 		return nil
@@ -136,7 +136,8 @@ func evictedMembers(members member.Table, self clock.Origin, planet member.Table
 	return evicted
 }
 
-// awaitFabrics delays the start of a location that has just joined the planet until it has joined its fabrics, which would answer 404 until then.
+// awaitFabrics delays the start of a location that has just joined the planet until it has joined its fabrics too.
+// Otherwise requests for them would get a 404.
 func (p placement) awaitFabrics(ctx context.Context) {
 	n := p.node
 	if len(p.system.sources) == 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// stepFunc is the Next method of a protocol of package cluster.
+// stepFunc is the Next method of a membership protocol of package cluster, such as a join or an eviction.
 type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
 
 // run drives a protocol to its end. do performs the effects that need a fabric.
@@ -107,6 +107,7 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 }
 
 // answerWith decodes a request, finds its fabric and runs the protocol that answers it.
+// request, id and view point into the protocol's state: decoding sets *id, and *view receives the fabric.
 func (n *Node) answerWith(ctx context.Context, body []byte, request any, id *string, view *cluster.Fabric, next stepFunc) ([]byte, error) {
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
@@ -124,7 +125,7 @@ func (n *Node) answerWith(ctx context.Context, body []byte, request any, id *str
 // orGone replaces an error by "no fabric" if the fabric has left this location, so that the
 // caller does not take a refusal as final.
 func (h *hosted) orGone(err error) error {
-	if err == nil || h.lasts.Err() == nil { // the context lasts ends when the fabric is closed here
+	if err == nil || h.lasts.Err() == nil { // h.lasts ends when the fabric is closed here
 		return err
 	}
 	return noFabric(h.reg.ID)

@@ -79,7 +79,7 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 	return "", nil
 }
 
-// removeAuxiliaryData removes what a subject has besides its documents, such as timers, messages and points.
+// removeAuxiliaryData removes what a subject has besides its documents, such as timers, messages and time-series points.
 func removeAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for {
 		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, purgeRemovals) })
@@ -114,11 +114,11 @@ func purgeRetry() backoff.Policy {
 	return backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Minute}
 }
 
-// returnedRecord holds the incarnation for which purgeAfterReturn has finished.
+// returnedRecord holds the member number (clock.Origin) under which this location last finished purgeAfterReturn. A rejoin changes the number.
 const returnedRecord = "\x01purged-for"
 
-// purgeAfterReturn purges all erased subjects at a location that was evicted or restored. Their receipts may be complete, so nothing
-// else would remove them from its salvage files, its local state and the tables of its earlier data.
+// purgeAfterReturn purges all erased subjects at a location that was evicted or restored. The erasures may have finished without it, so
+// nothing else would remove the subjects from its salvage files (salvage.go), its local state and the store's files with its earlier data.
 func (p regionPurger) purgeAfterReturn(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
 	if !slices.ContainsFunc(status.Members.Members(), func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }) {
@@ -167,7 +167,7 @@ func newFilePurger(db *store, folder string, s *shared, log *slog.Logger) filePu
 	return p
 }
 
-// departedSpace, followed by its number, lists a region that has left the location and may still be in its files.
+// departedSpace is a key prefix. Each key ends in the number of a region that has left the location and may still be in its files.
 const departedSpace = "np"
 
 // run purges the ranges of r, and all regions that have left the location, since one may be an earlier copy of r's region. It returns their keys in

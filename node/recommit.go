@@ -178,13 +178,13 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 
 // skipsRecommit reports whether writes to a collection are not committed again. The
 // bookkeeping of an ended incarnation is obsolete, and an evicted location must not grant
-// rights.
+// permissions.
 func skipsRecommit(collection string) bool {
 	switch collection {
 	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.Owners, reserved.EndUsers,
 		reserved.Subjects, reserved.Confirmations:
 		return true
-	case reserved.Site: // a deploy is several transactions, and its removals without its head would destroy the current site
+	case reserved.Site: // a deploy is several transactions, and its removals without the final switch to the new files would destroy the current site
 		return true
 	}
 	return access.Reserved(collection)

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// A location reconciles its fabrics with the directory when either has changed, and again
+// A location reconciles its fabrics with the directory (the system fabric's list of which
+// location should hold which fabric) when either has changed, and again
 // soon while work is pending. Reconciling costs time per fabric, so idle fabrics must not
 // trigger it.
 const (

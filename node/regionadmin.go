@@ -19,6 +19,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file creates, changes and drops regions. See regionDirectory for regions, their parents, listings and the directory.
+
 // These methods run on the leading machine of a location. Each takes a regional.Change, and replies with the version vector of the system fabric.
 const (
 	methodCreateRegion = "admin.create" // at the location that the client has asked
@@ -134,7 +136,7 @@ func (c regionChange) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(c.Locations) == 0 { // a shard, whose members join while the next ones are created
+	if len(c.Locations) == 0 { // a shard: a region at all locations of the parent, which join it while the next shards are created
 		c.Locations = slices.Collect(maps.Keys(parent.Locations))
 		return c.ask(ctx, methodFoundRegion, c.Locations...)
 	}
@@ -234,7 +236,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	}
 }
 
-// shrink removes the locations that the change leaves out. This one stays and has a complete copy, so the last copy is never removed.
+// shrink removes the locations that the change leaves out. This location stays and has a complete copy, so the last copy is never removed.
 func (c regionChange) shrink(ctx context.Context) error {
 	n := c.node
 	h, err := n.regions.awaitCopy(ctx, c.ref)

@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// The members of a region are a subset of its parent's: a location joins the parent first, and leaves it last.
+// The locations that hold a region (see regionDirectory) are a subset of those that hold its parent fabric: a location joins the parent
+// first, and leaves it last. To "hand over" a region is to send its other members all local commits before leaving.
 
 // hasParent reports whether this location has the parent of a region in full. It is true for other fabrics.
 func (d *regionDirectory) hasParent(l listing.Listing) bool {
@@ -67,7 +68,7 @@ func (d *regionDirectory) checkRemaining(parent named, stays func(location strin
 func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	n, here := d.node, d.node.cfg.Location.Name
 	if parent.ID == systemID {
-		return nil // a location that leaves the planet hands over all its fabrics together
+		return nil // a location that leaves the installation hands over all its fabrics together
 	}
 	if err := d.checkRemaining(parent, func(location string) bool { return location != here }); err != nil {
 		return err

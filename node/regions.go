@@ -265,7 +265,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 	}
 }
 
-// isUsableCopy reports whether h, which may be nil, is open (its context lasts has not ended), has all its data, and passes foundedBy.
+// isUsableCopy reports whether h, which may be nil, is open, has all its data, and passes foundedBy.
 func isUsableCopy(founders []clock.Origin, h *hosted) bool {
 	return h != nil && h.lasts.Err() == nil && !h.registered.Load().Joining && h.fabric.Here() && foundedBy(founders, h.fabric)
 }

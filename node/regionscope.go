@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// parentLink leads from an open region to its parent, which is opened again whenever it moves between machines.
+// parentLink leads from an open region (see regionDirectory) to its parent fabric, which is opened again whenever it moves between machines.
 type parentLink struct {
 	directory *regionDirectory
 	since     time.Duration          // monotonic, when the region was opened
@@ -49,7 +49,7 @@ func (p *parentLink) hosted() *hosted {
 		return last
 	}
 	name := fabricName{child.reg.Tenant, child.reg.Name}
-	latest := p.directory.reader().latestOf(name) // the catalog would be rebuilt for each new shard
+	latest := p.directory.reader().latestOf(name) // not catalog(), which is rebuilt after each new region
 	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
 		return last
 	}

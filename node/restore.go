@@ -22,9 +22,9 @@ type Restorer struct {
 	Backup, Data string
 	// Plan is the state to restore from an object store. If it is nil, Backup is a folder.
 	Plan *backup.Plan
-	// Alone declares the planet's other locations permanently gone, so the location continues
+	// Alone declares all other locations permanently gone, so the location continues
 	// from the backup without them. Otherwise it rejoins them, copies their data, and keeps
-	// its local collections and subscriptions.
+	// its local (unreplicated) collections and subscriptions.
 	Alone bool
 	// DiscardDamagedLog accepts the loss of the writes from the first damaged record of the write-ahead log on.
 	DiscardDamagedLog bool

@@ -32,8 +32,8 @@ func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(
 type RestoredRegion struct {
 	RegionName
 	Rejoins bool // it will take the data and erasures of its other members
-	Listed  bool // a list or the newest state of the backup told of later erasures
-	Erased  int  // data subjects that the backup did not have as purged
+	Listed  bool // later erasures are known, from Restorer.Erasures or Restorer.Newest
+	Erased  int  // data subjects that the restore had to erase
 }
 
 // restoredRegion is a region in a store on which no location runs.
@@ -174,7 +174,8 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 	return len(hashes), purgeFolder(ctx, g.db, folder, machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes})
 }
 
-// takeOver replaces all members in the backup with one new identity, which can write every document. The location takes another when it starts.
+// takeOver replaces all members in the backup with one new identity, which can write every document.
+// The location takes yet another identity when it starts.
 func (g restoredRegion) takeOver(ctx context.Context, f *fabric.Fabric) error {
 	self, _ := g.core.Members().ByOrigin(g.core.Self())
 	fresh, join, err := f.Reincarnate(ctx, member.Change{Kind: member.Join, Name: self.Name, Address: self.Address})
@@ -203,7 +204,7 @@ func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	if err := (subject.Restored{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
 		return err
 	}
-	const passes = 20 // a pass ends early if background maintenance commits something that is not stable yet
+	const passes = 20 // a pass ends early if background maintenance has committed since SetStable
 	for attempt := 1; ; attempt++ {
 		if err := removeAuxiliaryData(ctx, f, e); err != nil {
 			return err

@@ -44,7 +44,7 @@ func (r Restorer) markFabrics(restored registry) error {
 	return r.reportMissing(system, id.Location, complete)
 }
 
-// reportMissing reads the directory, because a location that has just joined has not registered its fabrics yet.
+// reportMissing reads the system fabric's list of all fabrics, because a location that has just joined has not registered its fabrics yet.
 func (r Restorer) reportMissing(system *fabric.Core, location string, complete map[fabricName]bool) error {
 	view := system.NewView(env.RealClock().WallMs())
 	var decodeErr error

@@ -19,8 +19,8 @@ import (
 )
 
 // Before a fabric's data is deleted here, the parts that may exist nowhere else are written
-// to a salvage file beside the store: this location's own entries, and the documents of
-// local collections.
+// to a salvage file beside the store: this location's own log entries, and the documents of
+// local (unreplicated) collections.
 
 // describeLocalData describes the local collections that hold documents, or returns "".
 func (h *hosted) describeLocalData() (string, error) {
@@ -75,8 +75,8 @@ func checkNoLocalData(leaving []*hosted) error {
 	return api.Fail(api.Refused, "%s: %s", strings.Join(losses, "; "), howToForce)
 }
 
-// keepOwn stops this incarnation's writes and salvages its data, once. After a graceful
-// departure the other members already have its log.
+// keepOwn stops this location's writes to a fabric and writes the salvage file, once. It saves the log entries
+// later than after, or none if the location has left gracefully, because the other members then have them.
 func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 	h.salvaging.Lock()
 	defer h.salvaging.Unlock()

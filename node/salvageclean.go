@@ -36,7 +36,7 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 		return err
 	}
 	slices.Sort(names)
-	for _, name := range slices.Backward(names) { // what a crash has left comes before its original
+	for _, name := range slices.Backward(names) { // a leftover .cleaning file is removed before its original is rewritten
 		path := fs.PathJoin(folder, name)
 		switch {
 		case !strings.HasPrefix(name, salvageFilePrefix(r.FabricID)):
@@ -56,7 +56,7 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 type salvageCleaner struct {
 	fs       disk.FS
 	subjects *fabric.SubjectSet
-	finished bool // false if the file may still be written; one that is has no data of a purged subject, and must not be replaced
+	finished bool // false if salvage may still be writing the file. A file in progress has no purged subject's data, and must not be replaced
 }
 
 func (c salvageCleaner) file(path string) error {
@@ -130,7 +130,7 @@ func (c salvageCleaner) line(line []byte) ([]byte, error) {
 	return append(line, '\n'), err
 }
 
-// change removes the subjects' messages and points from a change, and reports whether the rest stays.
+// change removes the subjects' messages and time-series points from a change, and reports whether the rest stays.
 func (c salvageCleaner) change(ch *salvagedChange) (keep bool, err error) {
 	var items []json.RawMessage
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
@@ -154,7 +154,7 @@ func (c salvageCleaner) change(ch *salvagedChange) (keep bool, err error) {
 	return len(items) > 0, err
 }
 
-// undeclaredPoints is change for the points of a dropped time series, which the file has as one batch in hexadecimal.
+// undeclaredPoints does the work of change for the points of a dropped time series, which the file has as one batch in hexadecimal.
 func (c salvageCleaner) undeclaredPoints(ch *salvagedChange, quoted []byte) (keep bool, err error) {
 	batch, err := hex.DecodeString(strings.Trim(string(quoted), `"`))
 	if err != nil {

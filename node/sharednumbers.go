@@ -8,7 +8,7 @@ import (
 
 // separateSharedNumbers gives each registered fabric its own key prefix in the store.
 // Earlier versions could give one number to two fabrics that arrived concurrently. The
-// stored data belongs to one of them, and the others are copied again as new incarnations.
+// stored data belongs to one of them, and the location rejoins the others as a new member and copies them again.
 func separateSharedNumbers(n *Node, regs []registration) error {
 	sharing := map[uint32]int{}
 	for _, reg := range regs {

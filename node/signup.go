@@ -63,7 +63,7 @@ func (c Config) signUp(n *Node) *api.SignUp {
 const maxPlansInWarning = 20
 
 // checkSignUp warns if the sign-up plan does not exist. It does not stop the start, because
-// a plan can only be created on a running planet.
+// a plan (a set of limits for tenants) can only be created at a running location.
 func checkSignUp(n *Node) {
 	s := n.cfg.SignUp
 	if s.SMTP == "" {

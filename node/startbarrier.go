@@ -6,8 +6,8 @@ import (
 )
 
 // startBarrier holds back locations that start together until all are admitted. Otherwise
-// each join would change the link plan of all running locations, which dominates the start
-// of hundreds of them.
+// each join would make all running locations recompute their links (replication/plan), which
+// dominates the start of hundreds of them.
 type startBarrier struct {
 	mu         sync.Mutex
 	left       int           // locations that are not members yet

@@ -14,7 +14,7 @@ import (
 // store is the store of a location. Reads also go through the writer, which fails them when another machine has taken over.
 type store struct {
 	*pebble.DB
-	writer kv.DB // takes the batches: DB itself, or what passes them on to it
+	writer kv.DB // takes the batches: DB itself, or a wrapper around it
 	// delegated has, on a follower, the *replicated.Delegate of each fabric that runs there, by its number.
 	delegated sync.Map
 	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
@@ -30,7 +30,7 @@ func (s *store) of(number uint32) kv.DB {
 	return s
 }
 
-// followerStore is the store of a follower, which only the shared log changes.
+// followerStore is the store of a follower: a machine that is not its location's leader (the owner). Only their raft log changes it.
 type followerStore struct{ *pebble.DB }
 
 // Apply implements kv.DB.

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// subjectService runs package subject at this location, which moves a person's rows between regions and erases them.
+// subjectService connects this location to package subject, which moves a person's rows between regions and erases them.
 type subjectService struct {
 	directory regional.Directory
 	env       env.Env

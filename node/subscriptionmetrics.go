@@ -16,7 +16,7 @@ import (
 const maxBacklogSeries = 1000
 
 // collectSubscriptions does not use api.Streams.Subscriptions, which also reads the MQTT sessions,
-// and the state of the mesh for each global subscription.
+// and the state of the mesh for each global subscription (one that all locations share).
 func (s fabricScrape) collectSubscriptions() (err error) {
 	if !s.call.Rights.Operation("listStreams") || !s.call.Rights.Operation("listSubscriptions") {
 		return nil

@@ -20,7 +20,7 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 	if upgrading, err := n.db.Upgrading(); err != nil || !upgrading || n.db.ReadOnly() != nil {
 		return err
 	}
-	if err := n.guard.held(ctx); err != nil {
+	if err := n.guard.held(ctx); err != nil { // waits until the start allows writes
 		return err
 	}
 	for _, h := range n.all() {
