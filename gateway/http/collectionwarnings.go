@@ -8,12 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// collectionProperties are the members that have an effect when a collection is created or changed.
+// collectionProperties are the JSON members that have an effect when a collection is created or changed.
 var collectionProperties = []string{"name", "type", "isLocal", "isSystem", "waitForSync", "allowAsync", "stream", "hasStream", "events", "keyOptions",
 	"crdt", "timeseries", "schema", "consistency", "materialized", "strong", "strongConsistency", "isSpot", "invariants", "placement"}
 
 // misspeltProperties returns a warning for each member that was probably meant to have an effect. Drivers of other databases send members
-// of their own, so unknown members are not refused, and those that resemble no property get no warning.
+// of their own, so unknown members are accepted, with a warning only if they resemble a property.
 func misspeltProperties(body value.Value) (warnings []string) {
 	for _, m := range body.Members() {
 		switch {

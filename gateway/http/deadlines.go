@@ -19,9 +19,10 @@ func (q *request) defaultDeadline(d time.Duration) (ctx context.Context, cancel 
 	return api.FailFast(ctx), cancel
 }
 
-// detach implements api.Call.Detach. The deadline, a shutdown and a forced move of the fabric still end the request.
+// detach implements api.Call.Detach. The deadline, a shutdown and a forced move of the fabric (database) to another machine
+// still end the request.
 func (q *request) detach() context.Context {
-	if _, recorded := q.sent.ResponseWriter.(*recorder); recorded { // a job must stay cancellable
+	if _, recorded := q.sent.ResponseWriter.(*recorder); recorded { // an asynchronous job must stay cancellable
 		return q.ctx
 	}
 	end, _ := q.ctx.Deadline() // request.context always sets one

@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/routing"
 )
 
-// In a location of several machines, one machine is the owner and the others are followers. The owner may delegate a fabric to a follower,
-// which then runs it. A machine that only follows a fabric has a read-only replica.
+// In a location of several machines, one machine is the owner and the others are followers. The owner may delegate a fabric (database) to
+// a follower, which then runs it as its only writer in the location. The other machines have read-only replicas of it.
 
 // routeTimeout is how long a request without a deadline of its own waits for its fabric to move, or for a machine that does not answer.
 const routeTimeout = 30 * time.Second
@@ -42,7 +42,7 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 	if op == nil || op.Machine != operation.OnFabricMachine {
 		return op != nil && op.Machine == operation.OnAnyMachine
 	}
-	if q.path.at(0) == "_ws" { // the path names the fabric in a way of its own
+	if q.path.at(0) == "_ws" { // a WebSocket address may name its fabric after the prefix; see readStreamPath
 		return q.query.get("otp") == "" // the owner knows which one-time passwords were used
 	}
 	return s.service.Routes.AnyDelegated(cmp.Or(q.path.fabric, api.SystemFabric))
@@ -60,12 +60,12 @@ type dispatch struct {
 
 	cancelDetached atomic.Pointer[context.CancelFunc] // see request.detach
 
-	// Of the last attempt:
+	// The outcome of the last attempt:
 	detour error // why the request must be routed again; see api.Request.Detour
 	fabric routing.Fabric
 }
 
-// run reports whether it has left the request to another machine.
+// run answers the request here or forwards it, and retries while its fabric moves. It reports whether it forwarded the request.
 func (d *dispatch) run() (forwarded bool) {
 	s := d.server
 	if _, relayed := d.w.(*relay); !relayed && d.hr.Header.Get(relayHeader) != "" {
@@ -181,7 +181,7 @@ func (d *dispatch) replaceOneTimePassword(authorization string) {
 	d.hr.URL.RawQuery = strings.Join(others, "&")
 }
 
-// giveUp refuses a request that has waited, unless this machine stops and the next owner can answer it.
+// giveUp ends the wait for a fabric and refuses the request. If this machine is shutting down, it first tries to forward it to the next owner.
 func (d *dispatch) giveUp() (forwarded bool) {
 	code := api.DeadlineExceeded
 	if d.server.streams.Err() != nil {
@@ -257,5 +257,5 @@ func (e *ending) onStop(visit *routing.Visit, cancel func()) (undo func()) {
 	return func() { undoShutdown(); undoMove() }
 }
 
-// stopped reports whether one of the reasons of onStop holds.
+// stopped reports whether the server is shutting down or the visit's fabric is moving.
 func (e *ending) stopped(visit *routing.Visit) bool { return e.streams.Err() != nil || visit.Drained() }

@@ -14,13 +14,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Other locations forward their requests to the machine that owns this location. Such a request and its reply carry more than HTTP does,
-// so the owner passes the whole forwarding.Request on if another machine (a follower, the delegate) runs the fabric.
+// Other locations forward their requests to the owner, the machine that leads this location. Such a request and its reply carry more than HTTP
+// does, so the owner passes the whole forwarding.Request on if it has delegated the fabric (database) to another machine, a follower.
 
 // relayHeader marks a request whose body is a forwarding.Request in gob. Only a follower accepts it, and only from the owner.
 const relayHeader = "Selvedge-Machine-Relay"
 
-// relayPause is how long the owner waits before it routes a request again that a follower has refused.
+// relayPause is how long the owner waits before it retries a request that a follower has refused.
 const relayPause = 20 * time.Millisecond
 
 // forwardRelayed is forward for a request of another location.

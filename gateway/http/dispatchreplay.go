@@ -32,8 +32,8 @@ func (d *dispatch) maySpeculate() bool {
 	return op != nil && op.Machine == operation.OnAnyMachineIfShort
 }
 
-// keepBody reads the body before the first attempt, so that a move of the fabric does not wait for the client. The buffer is not pooled,
-// because the Front forwards a request after the gateway has returned.
+// keepBody reads the body before the first attempt, so that a slow client cannot delay a move of the fabric to another machine.
+// The buffer is not pooled, because the Front forwards a request after the gateway has returned.
 func (d *dispatch) keepBody() error {
 	d.body = make([]byte, d.hr.ContentLength)
 	if _, err := io.ReadFull(d.hr.Body, d.body); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// endUserRequest is a request about token issuers or revocations.
+// endUserRequest is a request about the credentials of end users, who have tokens but no user record: trusted token issuers, and revocations.
 type endUserRequest struct {
 	*request
 	verbs api.EndUsers

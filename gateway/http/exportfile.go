@@ -60,9 +60,8 @@ func (e *fileExport) parseCSVOptions() error {
 	return query.flags(flagPlace{"escapeFormulas", &e.csv.EscapeFormulas})
 }
 
-// send streams the file as the reply. CSV and Parquet scan all documents before
-// their first byte, so only a deadline that the caller has set applies until
-// then.
+// send streams the file as the reply. CSV and Parquet may scan all documents before their first byte, so the default deadline does not apply.
+// A deadline that the caller has set limits the time to the first byte.
 func (e *fileExport) send(rows spread.Rows) error {
 	q := e.q
 	e.rows = rows

@@ -31,13 +31,13 @@ type follower[M any] struct {
 	feed          source[M]
 	ctx           context.Context // has no deadline; ends when the client leaves or the server stops
 	checked       time.Duration   // when the credential was last checked
-	rightsChanged context.Context // ends when any caller's rights change after that; nil before the first check
+	rightsChanged context.Context // ends when any caller's permissions change; nil before the first check
 	wait          waitContext
 }
 
 // waitContext is the context in which a follower waits. Many messages share one, because creating a context costs more than delivering a message.
 type waitContext struct {
-	ctx     context.Context // ends at the heartbeat, when the client leaves, and when any rights change
+	ctx     context.Context // ends at the heartbeat, when the client leaves, and when any permissions change
 	end     func()
 	renewAt time.Duration // when a new one replaces it
 }
@@ -229,8 +229,8 @@ type socketClient struct {
 	pinged  atomic.Bool // a ping is unanswered
 }
 
-// discardInput discards what the client sends; some clients send texts as a keep-alive. Reading also answers pings. The context ends with the
-// connection, and close ends both.
+// discardInput discards what the client sends; some clients send texts as a keep-alive. Reading also answers pings. The returned context
+// ends with the connection.
 func (r *socketClient) discardInput(ctx context.Context) (connCtx context.Context) {
 	connCtx, cancel := context.WithCancel(ctx)
 	r.socket.SetReadLimit(-1)
@@ -282,7 +282,7 @@ func (q *request) endSocket(socket *websocket.Conn, err error) error {
 			status = websocket.StatusTryAgainLater
 		}
 		reason := reported.Error()
-		_ = socket.Close(status, reason[:min(len(reason), 120)])
+		_ = socket.Close(status, reason[:min(len(reason), 120)]) // a close frame has room for 123 bytes
 	}
 	return nil
 }

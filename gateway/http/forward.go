@@ -60,7 +60,7 @@ type relay struct {
 
 	request       *forwarding.Request
 	passedOn      bool              // the fabric runs on another machine
-	delegateReply *forwarding.Reply // of that machine; nil if the request has had no effect
+	delegateReply *forwarding.Reply // that machine's reply; nil if the request has had no effect
 }
 
 // Write cancels the request once its reply is too long to buffer.

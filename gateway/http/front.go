@@ -15,7 +15,7 @@ import (
 )
 
 // Front holds the connections of clients on one machine of a location that has several. It outlives the Server, which
-// runs only while the machine owns the location.
+// is replaced when the machine becomes or stops being the location's leader (its owner).
 type Front struct {
 	port  *listen.Port
 	http  *http.Server

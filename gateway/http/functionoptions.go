@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 )
 
-// functionOptions lists the members of a deployment that earlier versions ignore, so that clients can ask before they rely on one.
+// functionOptions lists the members of a deployment that older servers ignore, so that clients can ask before they rely on one.
 func functionOptions() []string {
 	return []string{"strict", "action", "runAs", "tickets", "limits", "sourceMap"}
 }

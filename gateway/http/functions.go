@@ -242,7 +242,7 @@ func (q *request) dropSecret() error {
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
-// listUserFunctions, createUserFunction and dropUserFunction serve drivers of the AQL family.
+// listUserFunctions, createUserFunction and dropUserFunction manage the user-defined functions of queries, for drivers of AQL databases.
 func (q *request) listUserFunctions() error {
 	list, err := q.functions().Registered(&q.call, q.query.get("namespace"))
 	if err != nil {

@@ -7,10 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These handlers serve the access levels of the compatible API: /user/NAME/...
-// and /key/ID/...
+// These handlers serve /user/NAME/... and /key/ID/...: the attributes of a user or API key, and its access level (roles.Level) for each resource.
+// Clients written for other databases set permissions this way instead of with roles.
 
-// subject reads the resource that the path names after /database. Drivers of the AQL family put a collection directly after its database.
+// subject reads the resource that the path names after /database. Drivers of AQL databases put a collection directly after its database.
 func (q *request) subject() roles.Subject {
 	s := roles.Subject{Fabric: q.path.at(3), Kind: q.path.at(4), Name: q.path.at(5)}
 	if q.path.n == 5 && !roles.HasLevels(s.Kind) {

@@ -7,8 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getHome answers with a strong document's home, the only location that may
-// write it.
+// getHome answers with the home of a document in a strongly consistent (strong) collection: the only location that may write it.
 func (q *request) getHome() error {
 	collection, key := q.path.at(1), q.path.at(2)
 	home, err := q.server.service.Home(q.ctx, &q.call, collection, key)

@@ -107,7 +107,7 @@ type fileRows struct {
 	emptyValues string
 	prefixed    []string // the fields among _from and _to that hold bare keys and get a prefix
 	primaryKey  string
-	lostKeyLine int // of the first row whose own key primaryKey replaces
+	lostKeyLine int // the first line whose _key is replaced by its primaryKey member; 0 if none
 }
 
 // openFile receives the whole body first, so that column types are inferred
@@ -172,7 +172,8 @@ func (s *fileRows) next() (importRow, error) {
 	return row, nil
 }
 
-// reconcileKey handles a row that has a _key, which the reader may have made of an _id, although primaryKey names another member.
+// reconcileKey handles a row that has a _key although primaryKey names another member. If primaryKey is _id and the reader has turned that
+// member into _key, it restores _id. Otherwise it notes the first _key that will be replaced, for a warning.
 func (s *fileRows) reconcileKey(row *importRow) {
 	if s.primaryKey == "" || s.primaryKey == "_key" {
 		return

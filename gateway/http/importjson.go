@@ -152,14 +152,14 @@ type jsonLines struct {
 	table  bool          // the first line has the names of the members
 	names  []value.Value // of a table
 	line   int
-	blank  int // lines since the last row
-	empty  int
+	blank  int // blank lines since the last row
+	empty  int // blank lines to report in the summary
 	// anyObject means that some line has begun with a brace.
 	anyObject bool
 }
 
 func newJSONLines(body io.Reader, head []byte, limits value.Limits) *jsonLines {
-	if len(head) > 0 && head[0] >= 0xEF { // only then can it have a byte order mark
+	if len(head) > 0 && head[0] >= 0xEF { // a byte order mark begins with 0xEF, 0xFE or 0xFF
 		body = textinput.NewReader(body)
 	}
 	return &jsonLines{in: bufio.NewReaderSize(body, min(len(head)+1, 256<<10)), limits: limits}

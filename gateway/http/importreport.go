@@ -25,8 +25,8 @@ type importReport struct {
 
 	rows, parsed, lastLine            int
 	created, updated, ignored, errors int
-	undecidedRows                     int
-	undecided                         *api.Error // the error of the first row that a retry may still write
+	undecidedRows                     int        // failed rows that a retry may still write
+	undecided                         *api.Error // the error of the first such row
 	numbers                           [][2]int   // error number and count
 	details                           []string
 	badRows                           []importRow // by line

@@ -16,7 +16,7 @@ import (
 const (
 	importBatchRows  = 5000
 	importBatchBytes = 4 << 20
-	// importBatchTime is the default deadline of each batch of a file. It outlasts a busy moment, which would end a long upload.
+	// importBatchTime is the default deadline of each batch of a file. It is long, so that a brief overload does not fail a long upload.
 	importBatchTime = time.Minute
 )
 
@@ -140,7 +140,7 @@ func (r *importRun) writeAll() error {
 	rows := min(importBatchRows, limits.Items)
 	for {
 		if err := r.read(rows, importBatchBytes); err != nil {
-			if r.dryRun { // the preview shows the rows before the damage
+			if r.dryRun { // the preview shows the rows before the read error
 				return errors.Join(err, r.write(r.pending, true))
 			}
 			return err
@@ -159,7 +159,7 @@ func (r *importRun) writeAll() error {
 		switch {
 		case r.ended && len(r.pending) == 0:
 			return nil
-		case r.report.undecided != nil: // later rows with the same key must not overtake it
+		case r.report.undecided != nil: // later rows with the same key must not overtake a row that a retry may still write
 			return r.report.undecided
 		}
 	}

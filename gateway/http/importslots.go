@@ -14,12 +14,12 @@ const (
 	smallDecoderBytes = 64 << 20
 )
 
-// decoderSlots counts those readers. The zero value is ready, and it is safe for concurrent use.
+// decoderSlots limits the concurrent readers of zstd, zip, workbooks and Parquet. The zero value is ready, and it is safe for concurrent use.
 type decoderSlots struct {
 	mu       sync.Mutex
 	total    int
 	byTenant map[string]int
-	large    bool          // a reader may take more than smallDecoderBytes
+	large    bool          // one reader currently may take more than smallDecoderBytes
 	freed    chan struct{} // closed at the next release
 }
 
@@ -28,7 +28,7 @@ func (s *decoderSlots) take(ctx context.Context, tenant string) error {
 	return awaitSlot(ctx, func() <-chan struct{} { return s.try(tenant) })
 }
 
-// takeLarge waits until the holder of a slot may take more than smallDecoderBytes. A reader with that right waits for no other, so there is
+// takeLarge waits until the holder of a slot may take more than smallDecoderBytes. From then on it waits for no other reader, so there is
 // no deadlock.
 func (s *decoderSlots) takeLarge(ctx context.Context) error {
 	return awaitSlot(ctx, func() <-chan struct{} {

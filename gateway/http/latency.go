@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// latency is a histogram of request durations. Each power of two of microseconds has eight buckets, so a percentile is off by at most 6 %.
+// latency is a histogram of request durations. Each power of two of microseconds has eight buckets.
+// Percentile returns a bucket's upper bound, which is too high by at most 12.5 % (1 µs below 16 µs).
 type latency struct {
 	buckets [latencyBuckets]atomic.Uint64
 }

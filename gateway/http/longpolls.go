@@ -9,8 +9,8 @@ import (
 )
 
 // longPoll runs a verb (a call of the service) that may wait for the seconds in the parameter wait. The
-// request's deadline starts after that time. The wait ends early
-// if the credential is revoked or the rights change. After an error the handler must not send the verb's result.
+// request's deadline is extended by those seconds. The wait ends early if the credential is revoked or the caller's permissions change.
+// After an error the handler must not send the verb's result.
 func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) error) error {
 	seconds, err := q.query.number("wait", 0, 0, 60)
 	if err != nil {
@@ -46,7 +46,7 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	case refusal != nil:
 		return refusal
 	case err != nil && q.api.Visit.Drained() && api.AsError(err).Code == api.DeadlineExceeded:
-		// The fabric moves. The result is empty, as after a shorter wait.
+		// The fabric (database) is moving to another machine. The result is empty, as after a shorter wait.
 	case err != nil:
 		return err
 	}

@@ -30,7 +30,7 @@ func (q *request) getVersion() error {
 	return q.plain(http.StatusOK, value.Object(out...))
 }
 
-// getEngine, getTime, getStatus, getAvailability and getRole answer what drivers of the AQL family ask of the process.
+// getEngine, getTime, getStatus, getAvailability and getRole answer the server probes that drivers of AQL databases send.
 func (q *request) getEngine() error {
 	return q.plain(http.StatusOK, value.Object(str("name", "selvedge"), member("supports", value.Object(
 		member("dfdb", value.Bool(false)), member("indexes", textArray([]string{"primary", "edge", "persistent", "hash", "skiplist", "ttl", "geo", "fulltext"}))))))
@@ -93,10 +93,9 @@ func (q *request) datacenters() value.Value {
 	return each(q.server.service.Locations(), q.datacenter)
 }
 
-// datacenter describes a location as a data centre of the compatible API.
-// WebSocket clients put api- in front of tags.url, so it is the host that the
-// caller used, without api- and the scheme. No client accepts api-127.0.0.1, so a
-// caller that came by the name localhost gets that name for the locations on this machine.
+// datacenter describes a location for clients written for another service, which call it a data centre.
+// Their WebSockets connect to "api-" + tags.url, so tags.url is a host without that prefix and without a scheme.
+// api-127.0.0.1 is not a usable host, so a caller that connected to localhost gets that name in place of loopback addresses.
 func (q *request) datacenter(l *api.Location) value.Value {
 	host := l.URL
 	if i := strings.Index(host, "://"); i >= 0 {
@@ -150,7 +149,7 @@ func (q *request) health(h *api.Health, healthy bool) error {
 
 func (q *request) getMetrics() error {
 	viewer := &q.call
-	if id := q.call.Identity; id.Monitor { // it sees the metrics that the root of its tenant sees
+	if id := q.call.Identity; id.Monitor { // it sees the metrics that the root user of its tenant sees
 		viewer = &api.Call{Identity: id.TenantRoot(), Tenant: id.Tenant}
 	}
 	fabrics, all, err := q.server.service.FabricsSeen(q.ctx, viewer)

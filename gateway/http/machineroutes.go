@@ -19,7 +19,7 @@ type Machines interface {
 	Remove(ctx context.Context, name string) error
 }
 
-// Fabrics places the fabrics of a location on its machines. Its errors are those of package errcode.
+// Fabrics places the fabrics (databases) of a location on its machines. Its errors are those of package errcode.
 type Fabrics interface {
 	// Move returns when the machine runs the fabric. With force it ends open transactions and cursors.
 	Move(ctx context.Context, tenant, fabric, machine string, force bool) error
@@ -30,8 +30,8 @@ type Fabrics interface {
 // Machine describes one machine of the location.
 type Machine struct {
 	Name, Address, State, Detail, Version string
-	Voter                                 bool
-	Behind, FreeBytes                     int64
+	Voter                                 bool  // it votes in the raft group of the machines
+	Behind, FreeBytes                     int64 // raft log entries that it lacks; free disk space
 }
 
 // healthMembers leaves the address out, because every tenant may see the health of a location.
@@ -40,7 +40,7 @@ func (m *Machine) healthMembers() []value.Member {
 		member("voter", value.Bool(m.Voter)), member("behind", value.Int(m.Behind)), member("freeBytes", value.Int(m.FreeBytes))}
 }
 
-// placementMembers names the fabrics of all tenants, so it is only for the planet's administrator.
+// placementMembers names the fabrics of all tenants, so it is only for the administrator of the whole installation.
 func (m *Machine) placementMembers(fabrics Fabrics) []value.Member {
 	if fabrics == nil {
 		return nil

@@ -9,9 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
-// withMultiplexing passes multiplexed requests to parts, and all others to next. Like HTTP/2 it is a layer below authentication
-// and routing, which each part goes through by itself. It shares the method and path of multipart batches, so the rules
-// that a proxy has for those apply to it.
+// withMultiplexing passes multiplexed requests, which carry many small requests (parts), to the server parts, and all others to next.
+// Like HTTP/2 it is a layer below authentication and routing, which each part goes through by itself.
+// It uses the method and path of multipart batches, so the rules that a proxy has for batches apply to it too.
 func withMultiplexing(next http.Handler, parts *multiplex.Server) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
 		prefix, ok := multiplexPrefix(hr)
@@ -28,7 +28,7 @@ func withMultiplexing(next http.Handler, parts *multiplex.Server) http.Handler {
 			refusal := api.Fail(code, "%v", err)
 			w.Header().Set("Content-Type", "application/json; charset=utf-8")
 			w.WriteHeader(refusal.Status)
-			_, _ = w.Write(refusal.AppendJSON(nil)) // the client has gone
+			_, _ = w.Write(refusal.AppendJSON(nil)) // a write fails only if the client has left
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 
 func (q *request) pipelines() pipelines.Verbs { return pipelines.Of(q.server.service) }
 
-// pipelineValue describes a pipeline.
+// pipelineValue describes a pipeline. In the reply, "slices" are its partitions, and "home" is the location that runs one.
 func pipelineValue(p *pipelines.Info) value.Value {
 	count := func(name string, n int64) value.Member { return member(name, value.Int(n)) }
 	partitions := each(p.Partitions, func(s *api.PartitionInfo) value.Value {

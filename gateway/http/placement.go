@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// placement reads the rule that assigns rows or messages to regions, or returns nil. Other spellings are refused, because the rows would
-// otherwise be stored at all locations.
+// placement reads the rule that assigns rows or messages to regions (sets of locations that may store them), or returns nil.
+// Other spellings of "placement" are refused, because ignoring one would store the rows at all locations.
 func (f *fields) placement() *region.Placement {
 	for _, m := range f.of.Members() {
 		switch strings.ToLower(m.Name) {
@@ -38,7 +38,7 @@ func withPlacement(p *region.Placement, members ...value.Member) []value.Member 
 	return append(members, member("placement", v))
 }
 
-// streamPlacement reads the body of a request that creates a stream. Clients of the compatible API send other bodies, which
+// streamPlacement reads the body of a request that creates a stream. Clients written for other services send other bodies, which
 // are ignored.
 func streamPlacement(body []byte) (*region.Placement, error) {
 	if text := strings.ToLower(string(body)); !strings.Contains(text, "place") && !strings.Contains(text, "shardby") {

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// planMembers describes a plan: a named set of limits for tenants.
 func planMembers(p *tenants.Plan) []value.Member {
 	var limits []value.Member
 	for _, name := range slices.Sorted(maps.Keys(p.Limits)) {

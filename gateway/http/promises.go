@@ -5,10 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// promises reads "strong" and "invariants", which declare the constraints of a
-// collection. Clients of the compatible API send strongConsistency or isSpot
-// instead, even when they are false. explicit is false only if one of those two
-// selected "strong".
+// promises reads the constraints that a collection declares: "strong" (strong consistency) and "invariants".
+// Clients written for another service send strongConsistency or isSpot instead of "strong". They send them even when false, so only true counts.
+// explicit is false only if p.Strong comes from one of those two aliases.
 func (f *fields) promises() (p api.PromisesRequest, explicit bool) {
 	if v, given := f.of.Get("invariants"); given {
 		p.Invariants = &v

@@ -37,14 +37,14 @@ func NewProxy(dial func(context.Context) (net.Conn, error)) *Proxy {
 	return &Proxy{clock: env.RealClock(), transport: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DisableCompression: true, MaxIdleConnsPerHost: 1024, ExpectContinueTimeout: time.Second,
-		// The other end closes an unused connection after headerTimeout, which could hit a request.
+		// The other end closes an unused connection after headerTimeout, which could race with a new request.
 		IdleConnTimeout: headerTimeout / 2}}
 }
 
 // Forward sends a request with additional headers, and copies the reply. After an error no reply has been written.
 func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http.Header) (err error) {
 	var connected atomic.Bool
-	var unframed net.Conn
+	var unframed net.Conn // set for an HTTP/1.0 reply without a length, where only a TCP reset tells the client of truncation
 	control := http.NewResponseController(w)
 	body := &proxiedBody{body: hr.Body, control: control, clock: p.clock}
 	defer body.end()

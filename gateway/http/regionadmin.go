@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionAdminRequest is a request that lists or changes regions: the child fabrics for rows that only some locations may store.
+// regionAdminRequest is a request that lists or changes regions: the child databases for rows that only some locations may store.
 type regionAdminRequest struct {
 	*request
 	verbs api.Regions

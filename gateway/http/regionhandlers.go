@@ -14,8 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/spread"
 )
 
-// spreadHandlers has, by operation, the handlers that split a request over the regions that store a collection's rows. Such a handler runs
-// in the parent fabric, in place of the ordinary handler, if the request names no region.
+// spreadHandlers has, by operation, the handlers that split a request over the regions that store a collection's rows. A region is a child
+// fabric (database) that only some locations hold. Such a handler runs in the parent fabric, in place of the ordinary handler,
+// if the request names no region.
 var spreadHandlers = map[string]func(*request) error{
 	"insertDocument":       spreadWrite(api.OpInsert),
 	"insertDocuments":      spreadWrite(api.OpInsert),
@@ -45,7 +46,7 @@ var spreadHandlers = map[string]func(*request) error{
 // maxConcurrentParts bounds the regions that one request uses at a time.
 const maxConcurrentParts = 32
 
-// spreadRequest is a request that is split over the regions of a placed collection.
+// spreadRequest is a request about a placed collection, one whose rows are stored in regions. It is split into one part per region.
 type spreadRequest struct {
 	q        *request
 	rows     *api.PlacedRows

@@ -16,7 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// rowAddress holds the indexes of a route's path segments that name a collection, a key and a region. A missing one is mostSegments.
+// rowAddress holds the indexes of a route's path segments that name a collection, a key and a region.
+// A segment that the route lacks has the index mostSegments, which is beyond every path.
 type rowAddress struct{ collection, key, region int }
 
 func rowAddressOf(o *openapi.Operation) rowAddress {
@@ -75,7 +76,7 @@ func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	return (&url.URL{Path: prefix + strings.Join(segments, "/"), RawQuery: q.hr.URL.RawQuery}).String()
 }
 
-// regionRelay carries requests to and from the locations that hold a region.
+// regionRelay carries requests to and from the locations that hold a region: a child database for rows that only they may store.
 type regionRelay struct {
 	server *Server
 	scopes *api.Scopes
@@ -86,8 +87,8 @@ func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *fo
 	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
 }
 
-// ask runs a part of a request in a region, and adds the part's session token to that of the request. It may be called concurrently, within
-// api.WaitForClient, because the part needs a processor slot of its own.
+// ask runs a part of a request in a region, and adds the part's session token to that of the request. It may be called concurrently.
+// Call it within api.WaitForClient, which frees the request's processor slot, because the part needs one of its own.
 func (r regionRelay) ask(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
 	if q.redeemed != "" {
 		signed := *part
@@ -112,7 +113,7 @@ const withheld = "(regional)"
 func (r regionRelay) logged(q *request) (path, client string) {
 	p := q.path
 	if p.n == 0 { // it was answered before routing
-		_ = p.cut(q.hr.URL) // a malformed path has its prefix all the same
+		_ = p.cut(q.hr.URL) // a malformed path still yields its tenant and fabric
 	}
 	if r.scopes.Private(&q.api, p.tenant, p.fabric) {
 		return withheld, withheld

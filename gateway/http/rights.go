@@ -8,6 +8,7 @@ import (
 
 // getRights answers GET /rights/COLLECTION/KEY: it reports by how much each
 // location can change the bounded counters of a document without asking others.
+// These rights are escrow shares, not permissions.
 func (q *request) getRights() error {
 	collection, key := q.path.at(1), q.path.at(2)
 	all, err := q.server.service.Rights(&q.call, collection, key)

@@ -114,7 +114,7 @@ func (q *request) unrestrict() error {
 	return q.ok(http.StatusOK, member("result", value.Array()), member("unlimited", value.Bool(true)))
 }
 
-// createTicket answers POST /ticket.
+// createTicket answers POST /ticket with a short-lived signed credential, which can be limited to some roles.
 func (q *request) createTicket() error {
 	body, err := q.jsonOr(value.Object())
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// listGuests answers GET /streams/S/rooms/R.
+// listGuests answers GET /streams/S/rooms/R. A room is a presence and broadcast channel, and its guests are the connected clients.
 func (q *request) listGuests() error {
 	guests, err := rooms.Of(q.server.service).Guests(&q.call, q.path.at(1), q.path.at(3))
 	if err != nil {

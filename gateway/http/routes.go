@@ -17,7 +17,7 @@ type route struct {
 	spread      func(*request) error // see spreadHandlers; nil for most
 	rows        rowAddress
 	override    *route                 // takes precedence if the request has the query parameter that its When names
-	resource    int                    // the segment that names the resource of the right; beyond the path when none does
+	resource    int                    // the segment that names the resource whose permission is checked; mostSegments if none
 	forwardable bool                   // another location can answer it
 	lease       int                    // the segment that names a cursor or transaction, or -1
 	answered    [classes]atomic.Uint64 // requests by class of status
@@ -78,7 +78,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 	return r, nil
 }
 
-// resourceSegment finds the segment of the path that names the resource of an operation's right.
+// resourceSegment finds the segment of the path that names the resource on which the operation needs a permission.
 func resourceSegment(o *openapi.Operation) int {
 	parameter := map[operation.Scope]string{operation.OfCollection: "{collection}", operation.OfFabric: "{name}", operation.OfWorker: "{name}"}[o.Scope]
 	if at := slices.Index(strings.Split(o.Path, "/"), parameter); at > 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getSeal answers with the current value of an increasing field.
+// getSeal answers with the state of an increasing field, whose value only rises until it is sealed.
 func (q *request) getSeal() error {
 	final, err := q.query.flag("wait", false)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// attemptCookie proves that the browser which returns from the provider is the one that went there. It gives no rights, and is deleted when
-// the sign-in ends.
+// attemptCookie proves that the browser which returns from the OpenID Connect provider is the one that went there. It grants no access, and is
+// deleted when the sign-in ends.
 const attemptCookie = "selvedge-sign-in"
 
 // attemptSeconds is how long people may take at the provider.
@@ -23,7 +23,7 @@ const attemptSeconds = 600
 // attempt is the content of the cookie.
 type attempt struct {
 	api.SignInAttempt
-	Return string
+	Return string // the console path to open after the sign-in
 }
 
 // listSignIns tells the console how people may sign in.
@@ -107,7 +107,7 @@ func (q *request) secure() bool {
 	return a != nil && strings.HasPrefix(a.Begin, "https://")
 }
 
-// attemptName is the name of the cookie. With the prefix, browsers accept it from this exact host only.
+// attemptName is the name of the cookie. With the __Host- prefix, browsers accept it from this exact host only.
 func (q *request) attemptName() string {
 	if q.secure() {
 		return "__Host-" + attemptCookie

@@ -10,10 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// siteHandler serves and deploys static files.
+// siteHandler serves and deploys sites. A site is the static files of one fabric (database).
 type siteHandler struct {
 	verbs  *api.Sites
-	domain string // below which each site has a host of its own; empty for none
+	domain string // each site has its own host below this domain; empty if sites are served by path only
 }
 
 // address reports whether a request is for a static file. Every request to a site's own host is, because the console or the API there would
@@ -43,7 +43,7 @@ func (h *siteHandler) visit(q *request) error {
 	if err := q.restartDeadline(); err != nil {
 		return err
 	}
-	// Another location may not know the host, and would take the path for one of the API.
+	// Another location may not know the host, and would mistake the path for an API path.
 	q.envelope.Routing = api.Routing{Forwarded: q.relay != nil, Forwardable: q.relay == nil && !a.OwnOrigin}
 	current, err := h.verbs.Visit(q.ctx, &q.api, a)
 	if err != nil {

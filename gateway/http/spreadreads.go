@@ -130,7 +130,8 @@ func (s *spreadRequest) exportCollection() error {
 	})
 }
 
-// withListing opens a page of the collection. encode must give a row as the operation's ordinary reply has it.
+// withListing passes one page of the rows of all regions to send. It reads a region from a local snapshot if possible, and fetches it otherwise.
+// Fetched rows come from the operation's ordinary reply, so encode must produce the same form.
 func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []byte) []byte, send func(*spread.Listing) error) error {
 	q := s.q
 	if err := s.regions.AdmitAll(); err != nil {

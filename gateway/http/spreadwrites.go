@@ -199,7 +199,7 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 		}
 	}
 	insert, write := spread.Request{Method: http.MethodPost, Path: "/document/" + name, Query: url.Values{}, Batch: r.Batch}, s.regions.WriteEach
-	if r.OnDuplicate == "update" || r.OnDuplicate == "replace" { // the reply of the mode ignore would look like that of a new document
+	if r.OnDuplicate == "update" || r.OnDuplicate == "replace" { // with overwriteMode=ignore, a skipped row would look like a new one
 		insert.Query.Set("overwriteMode", r.OnDuplicate)
 	}
 	if r.Complete {
@@ -207,7 +207,8 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 		write = s.regions.WriteAtomically
 	}
 	done, err := write(ctx, insert, documents, s.locator(api.OpInsert))
-	if err != nil && r.Batch > 0 && api.AsError(err).Code == api.OutsideRegion { // a client would send the earlier batches again, to another location
+	if err != nil && r.Batch > 0 && api.AsError(err).Code == api.OutsideRegion {
+		// Fail the rows, not the request: a client would retry that at another location, and repeat the earlier batches.
 		return slices.Repeat([]api.Item{{Err: api.AsError(err)}}, len(documents)), nil
 	}
 	items := make([]api.Item, len(done))
@@ -225,7 +226,7 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 	return items, err
 }
 
-// refuseDisk returns the error for a temporary file, or nil if the rows of the request may touch this location's disk.
+// refuseDisk returns an error if this location may not store the request's rows, even in a temporary file.
 func (r regionRelay) refuseDisk(q *request) error {
 	if s := r.spread(q); s == nil || s.rows.MayStore() {
 		return nil

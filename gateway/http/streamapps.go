@@ -9,7 +9,7 @@ import (
 )
 
 // streamApp describes a pipeline as a stream application, which is what clients
-// of the compatible API call it.
+// written for another service call it. Their "regions" are locations.
 
 func (q *request) streamApp(p *pipelines.Info) value.Value {
 	regions := p.Locations
@@ -19,7 +19,7 @@ func (q *request) streamApp(p *pipelines.Info) value.Value {
 	return value.Object(str("name", p.Name), str("definition", p.Text), member("isActive", value.Bool(p.Active)), member("regions", textArray(regions)))
 }
 
-// memberNames names the locations of the fabric.
+// memberNames names the locations that hold the fabric (database).
 func (q *request) memberNames() (out []string) {
 	if state, err := q.server.service.MeshState(q.ctx, &q.call); err == nil {
 		for _, l := range state.Locations {

@@ -12,7 +12,7 @@ import (
 )
 
 // A collection can be consumed at the address of a stream, where each change of
-// a document becomes a message. Existing clients follow collections that way.
+// a document becomes a message. Clients written for another service follow collections that way.
 // No subscription is stored, so consumers begin with the next change and
 // acknowledge nothing.
 
@@ -60,8 +60,8 @@ func changeMessage(c *api.Change) (m api.StreamMessage, ok bool) {
 	return m, true
 }
 
-// changesBySocket sends the changes of a collection, if err says that the name is a collection and not a stream. from is earliest, or empty
-// for the next change.
+// changesBySocket is the fallback after opening a stream failed with err. If the name is a collection's, it sends that collection's changes;
+// otherwise it returns err. It begins with the oldest change if from is "earliest", and else with the next one.
 func (q *request) changesBySocket(collection, from string, err error) error {
 	var failure *api.Error
 	if !errors.As(err, &failure) || failure.Code != api.CollectionType {

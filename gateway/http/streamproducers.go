@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// producerFrame is a frame of a producer.
+// producerFrame is one message to publish, parsed from a frame of Apache Pulsar's WebSocket API.
 type producerFrame struct {
 	message api.StreamMessage
 	context value.Value // echoed in the answer
@@ -35,6 +35,7 @@ const (
 )
 
 // publishBySocket publishes what a producer sends. Frames that arrive during a commit share the next transaction.
+// Path segment 7 names the stream; see readStreamPath.
 func (q *request) publishBySocket() error {
 	if err := q.ensureTopic(); err != nil {
 		return err

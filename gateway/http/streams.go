@@ -17,8 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Clients of the compatible API prepend these to stream names, and to fabric
-// names in WebSocket addresses.
+// Clients written for another service prepend these to the names of streams (topics), and in WebSocket addresses to those of fabrics
+// (databases, there called namespaces). A global stream is replicated; a local one has separate contents at each location.
 const (
 	globalTopic, localTopic         = "c8globals.", "c8locals."
 	globalNamespace, localNamespace = "c8global.", "c8local."
@@ -26,6 +26,7 @@ const (
 
 // readStreamPath parses the parts of a request that are specific to streams:
 // topics, fabrics in WebSocket addresses, and one-time passwords.
+// A WebSocket address is /_ws/ws/v2/ROLE/persistent/TENANT/FABRIC/STREAM[/SUBSCRIPTION], so those four names are segments 5 to 8.
 func (q *request) readStreamPath() error {
 	o := q.operation
 	if o.Tag != "streams" {
@@ -125,8 +126,8 @@ func (q *request) getStream() error {
 	return q.result(http.StatusOK, q.streamValue(&s))
 }
 
-// keepStream changes a stream's retention or compaction. It answers PUT /streams/S, and POST /streams/S/expiry/SECONDS of the compatible API.
-// An empty retention alone sets the default.
+// keepStream changes a stream's retention or compaction. It answers PUT /streams/S, and POST /streams/S/expiry/SECONDS.
+// An empty retention parameter restores the default, unless compact is given too.
 func (q *request) keepStream() error {
 	text := q.query.choice("retention")
 	if q.path.at(2) == "expiry" {
@@ -353,7 +354,7 @@ func subscriptionValue(s *api.SubscriptionInfo) value.Value {
 	return out
 }
 
-// subscriptionList returns the members of a reply that lists subscriptions.
+// subscriptionList returns the members of a reply that lists subscriptions. moreSessions counts the MQTT sessions left out of list.
 func subscriptionList(list value.Value, moreSessions int) []value.Member {
 	if moreSessions == 0 {
 		return []value.Member{member("result", list)}
@@ -549,6 +550,7 @@ func (q *request) extendLease() error {
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
+// partitionValue describes a partition ("slice" in replies) of a subscription that all locations share. "home" is the location that owns it.
 func partitionValue(s *api.PartitionInfo) value.Value {
 	out := value.Object(str("name", s.Name), str("home", s.Home), member("backlog", value.Int(s.Backlog)))
 	if s.BlockedReason != "" {

@@ -17,7 +17,7 @@ import (
 )
 
 // The WebSockets of streams use the frames of Apache Pulsar's WebSocket API,
-// which existing clients speak.
+// so that its clients work. Path segment 7 names the stream and 8 the subscription; see readStreamPath.
 
 // openSocket upgrades the connection. The caller must call close.
 func (q *request) openSocket(w http.ResponseWriter) (*socketClient, error) {
@@ -43,7 +43,7 @@ func (q *request) wantsSocket() error {
 	return nil
 }
 
-// ensureTopic prepares a consumer or producer. Existing clients expect a stream
+// ensureTopic prepares a consumer or producer. Clients written for another service expect a stream
 // to exist if they prefix its name with c8globals. or c8locals., so it is
 // created if the caller has the right to.
 func (q *request) ensureTopic() error {
@@ -65,8 +65,8 @@ func (q *request) ensureTopic() error {
 	return err
 }
 
-// readFrames passes frames to handle until the connection ends or handle fails. The context ends then. clean reports whether the client closed the
-// connection.
+// readFrames passes frames to handle until the connection ends or handle fails. Either ends connCtx. clean waits for that, and reports
+// whether the client sent a close frame.
 func (r *socketClient) readFrames(ctx context.Context, maxBytes int64, handle func(text []byte) error) (connCtx context.Context, clean func() bool) {
 	connCtx, cancel := context.WithCancel(ctx)
 	r.socket.SetReadLimit(maxBytes)
