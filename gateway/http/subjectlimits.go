@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subjectLimitsHandler reads and sets the limits of a fabric's end users.
+// subjectLimitsHandler reads and sets the limits of a fabric's end users. A subject is the name of such a user in a token.
 type subjectLimitsHandler struct{ verbs api.SubjectLimits }
 
 func (h subjectLimitsHandler) get(q *request) error {

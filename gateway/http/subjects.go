@@ -35,6 +35,7 @@ func (q subjectRequest) strictBody(known ...string) *fields {
 	return f
 }
 
+// progress replies with the state of a move or an erasure: 202 while it runs, 200 when it is complete.
 func (q subjectRequest) progress(result value.Value, err error) error {
 	if err != nil {
 		return err

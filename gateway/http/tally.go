@@ -2,12 +2,12 @@ package http
 
 import "github.com/selvedge-db/selvedge/api"
 
-// Tally is what a server has counted since its start. In a location of several machines, each follower sends it to the owning machine.
+// Tally is what a server has counted since its start. In a location of several machines, each follower sends it to the leader.
 type Tally struct {
-	Requests   [methods][classes]uint64
-	Nanos      [methods]uint64
+	Requests   [methods][classes]uint64 // by HTTP method and status class (2 for 2xx)
+	Nanos      [methods]uint64          // total duration of the requests
 	Latency    [latencyBuckets]uint64
-	Operations map[string][classes]uint64
+	Operations map[string][classes]uint64 // requests by operation ID and status class
 	Queries    api.Figures
 }
 

@@ -68,7 +68,7 @@ func (q *request) createTenant() error {
 	return q.tenant(http.StatusCreated, &t, err)
 }
 
-// names reads a list with commas, or an array.
+// names reads a comma-separated string, or an array of strings.
 func (f *fields) names(name string) (out []string) {
 	if v, ok := f.of.Get(name); ok && v.Kind() == value.KindArray {
 		return f.texts(name)
@@ -81,7 +81,7 @@ func (f *fields) names(name string) (out []string) {
 	return out
 }
 
-// tenantNotes reads the objects that are kept for the operator. Older clients
+// tenantNotes reads a tenant's free-form contact and metadata. Older clients
 // send "extra" for "metadata".
 func tenantNotes(f *fields) (c tenants.Change) {
 	for _, o := range []struct {

@@ -13,7 +13,7 @@ import (
 // maxTenantsInMetrics is the number of tenants in the metrics: those with the most requests.
 const maxTenantsInMetrics = 10
 
-// tenantCollector reports the usage of the busiest tenants. Only the planet's administrator sees it, because it names them.
+// tenantCollector reports the usage of the busiest tenants. Only the installation's administrator sees it, because it names them.
 type tenantCollector struct {
 	service  *api.Service
 	requests *prometheus.Desc

@@ -23,7 +23,7 @@ func startSpan(tracer *tracing.Tracer, op *operation.Spec, hr *http.Request) (*t
 }
 
 func endSpan(span *tracing.Span, c *api.Call, status int, err error) {
-	if c.Fabric != nil { // otherwise the names are whatever the client has sent
+	if c.Fabric != nil { // otherwise the names are unchecked client input
 		span.SetFabric(c.Tenant, c.FabricName)
 	}
 	span.SetInt("http.response.status_code", status)

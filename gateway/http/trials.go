@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// tryFunction answers POST /functions/try.
+// tryFunction answers POST /functions/try, a dry run: it calls the code in a transaction that is rolled back.
 func (q *request) tryFunction() error {
 	body, err := q.json()
 	if err != nil {
@@ -45,7 +45,7 @@ func (q *request) tryFunction() error {
 	return q.result(http.StatusOK, out)
 }
 
-// tryPipeline answers POST /pipelines/try.
+// tryPipeline answers POST /pipelines/try, a dry run over sample messages.
 func (q *request) tryPipeline() error {
 	body, err := q.json()
 	if err != nil {

@@ -57,7 +57,8 @@ func (u *upload) receive(p []byte) (n int) {
 	return n
 }
 
-// peek returns the next bytes without consuming them: more than size, or all that are left, and then whole is true.
+// peek returns the next bytes without consuming them. If at most size bytes are left, it returns them all and sets whole.
+// Otherwise it returns more than size bytes.
 func (u *upload) peek(size int64) (head []byte, whole bool, err error) {
 	for u.err == nil && int64(len(u.peeked)) <= size {
 		u.peeked = slices.Grow(u.peeked, 4<<10)
@@ -84,8 +85,8 @@ func (u *upload) Read(p []byte) (n int, err error) {
 	return n, u.err
 }
 
-// discard receives the rest of a refused body, up to the limit of ordinary bodies. Many clients read no reply before they have
-// sent all, and would see only a broken connection.
+// discard receives the rest of a refused body, up to the limit of ordinary bodies. Many clients read the reply only after they have
+// sent the whole body, and would otherwise see only a broken connection.
 func (u *upload) discard() {
 	u.peeked = nil
 	_, _ = io.CopyN(io.Discard, u, u.q.server.service.Limits().BodyBytes)
@@ -100,10 +101,10 @@ type uploadedFile struct {
 	lease *spool.Lease
 
 	timed   bool  // the caller has set a deadline
-	hasSlot bool  // of Server.decoders
+	hasSlot bool  // it holds a slot of Server.decoders, which limits the files decoded at once
 	isLarge bool  // its slot allows more than smallDecoderBytes
 	noDisk  error // refuses temporary files; nil if they are allowed
-	refusal error // why the reading was ended
+	refusal error // why a method of rowfile.Budget stopped the decoder
 }
 
 // store receives the whole body. The caller closes the file.

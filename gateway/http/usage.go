@@ -22,7 +22,7 @@ func (q *request) getUsage() error {
 	h := &u.History
 	columns, total := make([]value.Member, len(h.Names)), make([]value.Member, len(h.Names))
 	for i, name := range h.Names {
-		isPeak := strings.HasPrefix(name, "open") || strings.HasPrefix(name, "stored")
+		isPeak := strings.HasPrefix(name, "open") || strings.HasPrefix(name, "stored") // the total of a gauge is its maximum
 		aggregate := 0.0
 		columns[i] = member(name, each(h.Columns[i], func(v *float64) value.Value {
 			if math.IsNaN(*v) {

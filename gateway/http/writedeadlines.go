@@ -24,8 +24,8 @@ func (q *request) extendWriteDeadline(control *http.ResponseController) {
 	}
 }
 
-// abortWhenDone aborts a reply when a context ends. The caller must call undo before the request ends: it waits for an abort in progress, because
-// net/http fails on one that comes after the end of an HTTP/2 request.
+// abortWhenDone aborts a reply when a context ends. The caller must call undo before the request ends. undo waits for an abort in progress,
+// because net/http fails on an abort that comes after the end of an HTTP/2 request.
 func abortWhenDone(ctx context.Context, control *http.ResponseController) (undo func()) {
 	broken := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {

@@ -5,6 +5,8 @@ const (
 	issuerResult  = `{name: string, ` + issuerMembers + `}`
 )
 
+// endUsers are the operations on the credentials of an application's users, who have no account here: tokens of trusted identity providers,
+// and tickets, the short-lived tokens that Selvedge signs. A subject is the name of such a user.
 var endUsers = []Operation{
 	{Method: "GET", Path: "/issuers", ID: "listIssuers", Summary: "Lists the identity providers whose tokens the fabric trusts.", Replies: `200 {...Ok, result: [` + issuerResult + `]}`},
 	{Method: "GET", Path: "/issuers/{name}", ID: "getIssuer", Summary: "Shows a token issuer.", Replies: `200 {...Ok, result: ` + issuerResult + `}`},

@@ -22,7 +22,7 @@ func (o *Operation) Forwardable() bool {
 	return o.Tag != "streams" && o.Tag != "pipelines"
 }
 
-// LeaseSegment is the segment of the path that names a cursor or a transaction, or -1.
+// LeaseSegment returns the index of the path segment that names a cursor or a transaction, or -1.
 func (o *Operation) LeaseSegment() int {
 	before, _, found := strings.Cut(o.Path, "/{id}")
 	if !found || o.Scope != operation.OfOwn {

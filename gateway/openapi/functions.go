@@ -1,6 +1,7 @@
 package openapi
 
-// functionOperations are the operations on functions and their secrets.
+// functionOperations are the operations on functions and their secrets. A fault is a dead letter: the record of an event or an
+// outgoing request that kept failing. Figures are metrics.
 var functionOperations = []Operation{
 	{Method: "GET", Path: "/functions", ID: "listDeployments", Summary: "Lists functions. With figures=true it tells how often each was called at this location since that has started, and how many messages wait for it, unless backlog=false. With options=true it names the newer options of deployments that this location understands.", Query: `figures?: boolean, backlog?: boolean, options?: boolean`, Replies: `200 {...Ok, result: [Deployment], options?: [string]}`},
 	{Method: "PUT", Path: "/functions/{name}", ID: "deployFunction", Summary: "Deploys a version of a function and uses it. language is js, ts, or wasm for a module in base64; roles are what it may do, everything in the fabric without them; stream is whose messages it handles, schedule when it runs by itself, hosts where it may send requests, secrets what it may read of those; public makes it answer requests without credentials at path, within limits. strict turns warnings of the engine into errors; action lets it wait for requests and run several transactions; runAs=caller gives it the rights of its caller; tickets are the roles for which it may issue tickets; sourceMap is the source map of bundled code.", Body: `{code: string, language?: string, roles?: [string], stream?: string, attempts?: integer, schedule?: string, hosts?: [string], secrets?: [string], public?: boolean, ...FunctionOptions, sourceMap?: string}`, Replies: `200 {...Ok, result: Deployment, warnings?: [string]}`},

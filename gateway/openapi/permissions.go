@@ -2,7 +2,7 @@ package openapi
 
 import "strings"
 
-// grantBody is the body that sets an access level of the compatible API.
+// grantBody is the body that sets an access level: rw, ro or none.
 const grantBody = `{grant: string}`
 
 // The JSON members that give a new user or API key its roles and attributes, and the members of the reply that confirm the roles.
@@ -30,7 +30,8 @@ func roles() []Operation {
 	})...)
 }
 
-// permissions lists the operations on the access levels of the compatible API.
+// permissions lists the operations on access levels, attributes and access tokens. Levels exist beside roles for clients written for other
+// databases, such as those with the query language AQL (the "AQL family"). A query worker is a saved query.
 func permissions() []Operation {
 	const done = `202 Ok`
 	return append(forUsersAndKeys([]Operation{
@@ -57,7 +58,8 @@ func permissions() []Operation {
 		Operation{Method: "DELETE", Path: "/token/{user}/{number}", ID: "removeAccessToken", Summary: "Removes an access token.", Replies: `200 Ok`})
 }
 
-// forUsersAndKeys makes two operations of each: one for users and one for API keys.
+// forUsersAndKeys makes two operations of each: one for users and one for API keys. It fills in the placeholders Holder in the ID
+// and WHO in the summary.
 func forUsersAndKeys(operations []Operation) []Operation {
 	var out []Operation
 	for _, holder := range []struct{ path, idPart, who string }{{"/user/{user}", "User", "a user"}, {"/key/{id}", "Key", "an API key"}} {

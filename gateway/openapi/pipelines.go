@@ -1,7 +1,8 @@
 package openapi
 
 // pipelineOperations are the operations on pipelines, which are programs in
-// streaming SQL.
+// streaming SQL. The /streamapps paths serve the same pipelines to clients written for another service's API.
+// A fault is the record of a message or row that a pipeline could not handle.
 var pipelineOperations = []Operation{
 	{Method: "GET", Path: "/pipelines", ID: "listPipelines", Summary: "Lists pipelines.", Replies: `200 {...Ok, result: [Pipeline]}`},
 	{Method: "PUT", Path: "/pipelines/{name}", ID: "deployPipeline", Summary: "Deploys a program, and makes the streams and collections that it names and that do not exist. One that is deployed goes on where it is. With active=false its messages wait. locations limits where it runs. Queries that the program does not change keep their windows and totals; restart=false refuses it if others would begin again.", Body: `{text: string, active?: boolean, locations?: [string], restart?: boolean}`, Replies: `200 {...Ok, result: Pipeline}`},

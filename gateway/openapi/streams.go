@@ -8,7 +8,8 @@ const (
 )
 
 // streamOperations are the operations on streams. {collection} is the name of a
-// stream, alone or with c8globals. or c8locals. in front.
+// stream, alone or with c8globals. or c8locals. in front. A place is a position in a stream. A room is a channel
+// for presence and for broadcasts that are not stored; its guests are the connected clients.
 var streamOperations = []Operation{
 	{Method: "GET", Path: "/streams", ID: "listStreams", Summary: "Lists streams.", Query: `global?: boolean`, Replies: `200 {...Ok, result: [Stream]}`},
 	{Method: "POST", Path: streamPath, ID: "createStream", Summary: "Makes a stream: at all locations, or with global=false at this one alone. With compact=true it keeps the last message of each key beyond the retention. A body may give it a placement.", Query: `global?: boolean, retention?: string, compact?: boolean`, Replies: `202 {...Ok, result: {stream-id: string}}`},

@@ -6,6 +6,7 @@ const (
 		`confirmations?: [{location: string, at: integer}], waiting?: [string], evicted?: [string], problem?: string}]}}`
 )
 
+// subjects are the operations on data subjects in the sense of privacy law: persons, each with their rows in one region.
 var subjects = []Operation{
 	{Method: "POST", Path: "/regions/{region}/moves", ID: "moveSubject", Summary: "Moves a data subject to another region. After 202, repeat the request with the id of the reply.",
 		Body: `{subject: string, to: string, id?: string}`, Replies: `200 ` + moveReply + `; 202 ` + moveReply},
