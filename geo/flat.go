@@ -18,7 +18,7 @@ func spansHalfMap(ring []Point) bool {
 
 // isAmbiguous reports whether a loop has no smaller side: it encloses nothing, or half of the globe.
 func isAmbiguous(loop *s2.Loop) bool {
-	const tolerance = 1e-9 // 1e-14 is about a quarter of a square kilometre of the Earth
+	const tolerance = 1e-9 // steradians; about 0.04 square kilometres of the Earth
 	area := loop.Area()
 	return area < smallest || 4*math.Pi-area < smallest || math.Abs(area-2*math.Pi) < tolerance
 }
@@ -127,7 +127,7 @@ func (r *reader) densify(ring []Point, where string) ([]s2.Point, error) {
 	return out, nil
 }
 
-// orientedPolygons builds polygons from rings of which some come from planarLoops.
+// orientedPolygons builds polygons from rings of which some come from planarLoops. The rings after the first are holes.
 func orientedPolygons(rings []ring) []*s2.Polygon {
 	var loops []*s2.Loop
 	for i, ring := range rings {
