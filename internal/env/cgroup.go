@@ -37,18 +37,19 @@ func cgroupMemory(root fs.FS) (lowest int64) {
 // limitFiles returns the files with memory limits of the process below one mount, which is a line of proc_pid_mountinfo(5).
 func limitFiles(mount, groups string) (names []string) {
 	before, after, _ := strings.Cut(mount, " - ")
-	place, kind := strings.Fields(before), strings.Fields(after)
-	if len(place) < 5 || len(kind) < 3 {
+	mountFields := strings.Fields(before) // ID, parent ID, device, root, mount point, ...
+	fsFields := strings.Fields(after)     // type, source, options
+	if len(mountFields) < 5 || len(fsFields) < 3 {
 		return nil
 	}
 	controller, file := "", "memory.max"
-	if kind[0] == "cgroup" && slices.Contains(strings.Split(kind[2], ","), "memory") {
+	if fsFields[0] == "cgroup" && slices.Contains(strings.Split(fsFields[2], ","), "memory") {
 		controller, file = "memory", "memory.limit_in_bytes"
-	} else if kind[0] != "cgroup2" {
+	} else if fsFields[0] != "cgroup2" {
 		return nil
 	}
-	// A container often has only its own group mounted. If that is not named like the process's group, its limit still applies.
-	mounted, mountPoint := strings.TrimSuffix(place[3], "/"), place[4]
+	// A container often has only its own group mounted. The limit at the mount point applies even if its path differs from the process's group.
+	mounted, mountPoint := strings.TrimSuffix(mountFields[3], "/"), mountFields[4]
 	below, inside := strings.CutPrefix(groupOf(groups, controller), mounted+"/")
 	if !inside || !fs.ValidPath(below) {
 		below = "."

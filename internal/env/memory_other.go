@@ -5,5 +5,5 @@ package env
 // Memory returns 0, because the machine's memory is unknown on this system.
 func Memory() int { return 0 }
 
-// PreferHugePages asks the system for huge pages in the heap, where the system can do that.
+// PreferHugePages does nothing on this system.
 func PreferHugePages(int) {}

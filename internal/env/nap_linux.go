@@ -53,8 +53,8 @@ func awaitTimer(timer *os.File, d time.Duration) error {
 	if err := conn.Control(func(fd uintptr) { failed = unix.TimerfdSettime(int(fd), 0, &once, nil) }); err != nil || failed != nil {
 		return errors.Join(err, failed)
 	}
-	var times [8]byte
-	_, err = timer.Read(times[:])
+	var expirations [8]byte
+	_, err = timer.Read(expirations[:])
 	return err
 }
 

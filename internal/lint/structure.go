@@ -100,8 +100,8 @@ func subjectOf(d *ast.FuncDecl) string {
 	return ""
 }
 
-// measureAPIGoroutines counts the goroutines that each file of a package of verbs starts. Only bulk requests and transactions may
-// start any: background work belongs below api, where the simulator can drive it.
+// measureAPIGoroutines counts the goroutines that each file of a package of verbs (the methods behind API operations) starts.
+// Only bulk requests and transactions may start any: background work belongs below api, where the simulator can drive it.
 func measureAPIGoroutines(p *Package) (out []measure) {
 	started := map[string]int{}
 	eachFunction(p, func(f *File, d *ast.FuncDecl) {
