@@ -18,9 +18,9 @@ type pipe struct {
 
 	mu            sync.Mutex
 	link          *Emulator[pipeItem]
-	forward, back LinkSettings
-	bytes         int  // bytes in flight
-	scheduled     bool // the exchange has scheduled a delivery
+	forward, back LinkSettings // of both directions, when link was last configured
+	bytes         int          // bytes in flight
+	scheduled     bool         // the exchange has scheduled a delivery
 }
 
 // pipeItem is a frame or, if raw is set, a ping or a pong.
@@ -97,7 +97,7 @@ func (s *session) carryPiped() {
 	close(in.open)
 	<-s.failed
 	in.deliverMu.Lock()
-	defer in.deliverMu.Unlock()
+	defer in.deliverMu.Unlock() // taking the lock waits for a delivery in progress
 }
 
 // put queues an item. It fails with ErrOverflow if the bytes in flight exceed maxBacklog.

@@ -9,7 +9,7 @@ import (
 //go:embed cities.txt
 var citiesTable string
 
-// cities parses cities.txt.
+// cities parses cities.txt, whose columns are airport code, city, country, latitude and longitude.
 func cities() (out []Place) {
 	for line := range strings.Lines(citiesTable) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
