@@ -58,6 +58,7 @@ func (t *followerTally) close() {
 	t.set(t.http, t.mqtt)
 }
 
+// set adds the change since the previous report to the owner's metrics. The caller holds t.mu.
 func (t *followerTally) set(http web_.Tally, devices mqtt.Tally) {
 	if t.closed {
 		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed}
@@ -104,7 +105,8 @@ func (w *web) flushFollowers() {
 	calls.Wait()
 }
 
-// accountReporter sends the accounts of a follower. Its calls end only with the connection, because a report cannot be repeated.
+// accountReporter sends the accounts of a follower. Its calls have no timeout and end only with the connection,
+// because a report cannot be repeated.
 type accountReporter struct {
 	web          *web
 	owner        *rpc.Conn

@@ -21,7 +21,8 @@ import (
 // registration that it stored before asking therefore stays until it has joined or
 // withdrawn.
 
-// adopt joins a fabric that the directory assigns to this location. A comparison is one run of reconciliation.
+// adopt joins a fabric that the directory, the replicated list of fabrics and their locations, assigns to this location.
+// A comparison is one round of reconciling the local fabrics with the directory.
 func (c comparison) adopt(ctx context.Context, l listing.Listing) {
 	c.decide(ctx, l.ID, true, func(ctx context.Context) error { return c.node.adoptNow(ctx, l) })
 }
@@ -34,7 +35,7 @@ func (c comparison) decide(ctx context.Context, id string, isJoin bool, work fun
 	defer n.mu.Unlock()
 	// An earlier adoption may have finished since the caller checked. A fabric that is opened
 	// twice would have two writers. One that is being dropped is still registered, so a join would
-	// reopen it as the incarnation that has left. A later round of reconciliation tries again.
+	// reopen it under the membership that has just ended. A later round of reconciliation tries again.
 	_, dropping := n.dropping.Load(id)
 	if n.adopting[id] != nil || isJoin && (n.hosted[id] != nil || dropping) {
 		cancel()
@@ -93,7 +94,7 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 					return err
 				}
 			}
-			// A fabric of the same id may be created here meanwhile. Its creation waits for this withdrawal, which therefore must not block.
+			// A fabric of the same id may be created here concurrently. Its creation waits for this withdrawal, which therefore must not block.
 			if !n.making.TryLock() {
 				return nil // the next round tries again
 			}
@@ -107,7 +108,7 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	return done
 }
 
-// identityIn returns this location's origin (incarnation number) in a fabric, or the one that it may have been
+// identityIn returns this location's origin (its member number, new for each join) in a fabric, or the one that it may have been
 // granted without knowing it.
 func (n *Node) identityIn(reg registration) clock.Origin {
 	if reg.Self != 0 {
@@ -151,6 +152,7 @@ func (n *Node) awaitAdopted(ctx context.Context, id string) error {
 
 const adoptTimeout = 30 * time.Second
 
+// adoptNow registers a fabric, unless an earlier attempt has done so, and joins it.
 func (n *Node) adoptNow(ctx context.Context, l listing.Listing) error {
 	reg, registered, err := n.registry.fabric(l.ID)
 	if err != nil {

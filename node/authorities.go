@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/node/renewal"
 )
 
-// AuthorityConfig is an authority of client certificates.
+// AuthorityConfig is a certificate authority for the certificates of MQTT clients.
 type AuthorityConfig struct {
 	CA  string `json:"ca"`  // a PEM file with its certificates
 	CRL string `json:"crl"` // a file with its revocation lists; may be empty

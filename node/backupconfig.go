@@ -18,7 +18,7 @@ type BackupConfig struct {
 	LogInterval      time.Duration
 	SnapshotInterval time.Duration
 	Retention        time.Duration
-	Buffer           int64
+	Buffer           int64 // bytes of writes that may wait in memory for their upload
 }
 
 // ObjectStoreConfig gives access to the backups in an object store.

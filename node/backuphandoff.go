@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// A backup continues across a stop only with proof that the store was not written in between. A handoff records where its log ended.
-// The proof cannot rely on a writer to invalidate the handoff, because that may be an older version. A location of one machine
+// A continuous backup resumes after a restart only with proof that the store was not written in between. A handoff records where the
+// shipper, which uploads the log of writes, stopped.
+// The proof cannot rely on a writer to invalidate the handoff, because the writer may be an older version. A location of one machine
 // compares the store's files; one of several machines watches their Raft log.
 
 const (
@@ -33,7 +34,7 @@ type savedHandoff struct {
 	Fingerprint storeFingerprint `json:"fingerprint"`
 }
 
-// handoffFolder keeps the handoff of a single machine. What it cannot read counts as no proof.
+// handoffFolder keeps the handoff of a single machine. After a read error the handoff is not used.
 type handoffFolder struct {
 	fs  disk.FS
 	dir string
@@ -51,7 +52,8 @@ func (f handoffFolder) fingerprint() storeFingerprint {
 	return storeFingerprint{newest, string(clean)}
 }
 
-// save writes the handoff after the store is closed. lastLog, the newest write-ahead log before the close, reveals a process that opened it since.
+// save writes the handoff after the store is closed. lastLog is the newest write-ahead log before the close. A newer log means that
+// another process has opened the store, and save then writes nothing.
 func (f handoffFolder) save(h backup.Handoff, lastLog string) error {
 	closed := f.fingerprint()
 	if closed.Clean == "" || lastLog == "" || closed.NewestLog != lastLog {
@@ -92,7 +94,8 @@ type handoffWatch struct {
 	current atomic.Pointer[backup.Handoff]
 }
 
-// observe must see every batch. It ignores a write of the feature level, which a new leader stores before it has a shipper.
+// observe must see every batch. It ignores a write of the feature level (a version number), which a new leader stores
+// before it has a shipper. resume repeats that write.
 func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
 	for op := range batch {
 		switch {

@@ -23,7 +23,7 @@ type backups struct {
 	cfg        *Config
 	net        env.Net
 	log        *slog.Logger
-	unrecorded kv.DB // the store below the shipper
+	unrecorded kv.DB // the store below the shipper: writes to it are not backed up
 	shipper    *backup.Shipper
 	repository *backup.Repository // nil without backup.to
 	bucket     *s3.Bucket         // of the repository

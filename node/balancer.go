@@ -28,9 +28,9 @@ const (
 
 // loadSample has the counters of one machine.
 type loadSample struct {
-	At        time.Duration // monotonic
-	Processor time.Duration
-	Fabrics   map[string]time.Duration // estimated, of those that run there, by id
+	At        time.Duration            // monotonic
+	Processor time.Duration            // CPU time of the process
+	Fabrics   map[string]time.Duration // estimated CPU time of each fabric that runs on the machine, by id
 }
 
 func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []*hosted) loadSample {
@@ -93,6 +93,7 @@ func (b *balancer) measure() (machines []balance.Machine) {
 	return machines
 }
 
+// weigh returns the fabrics that used CPU time between two samples of a machine, with that time as their weight.
 func (b *balancer) weigh(before, now loadSample) (fabrics []balance.Fabric) {
 	for id, used := range now.Fabrics {
 		if h := b.delegator.node.fabricByID(id); h != nil && used > before.Fabrics[id] {
@@ -129,7 +130,7 @@ func (b *balancer) postpone(id string, wait time.Duration) {
 	b.notBefore.Store(id, b.delegator.node.env.Clock.Monotonic()+wait)
 }
 
-// admin returns nil in a location of one machine.
+// admin returns the operator's interface for listing and moving fabrics, or nil in a location of one machine.
 func (d *delegator) admin() web_.Fabrics {
 	if d == nil {
 		return nil

@@ -8,6 +8,7 @@ import (
 )
 
 // MachineConfig makes the process one of several machines of its location. Without a name it is the only one.
+// machineKeys describes the exported fields; the owner is the Raft leader among the machines.
 type MachineConfig struct {
 	Name      string
 	Listen    string
@@ -17,7 +18,7 @@ type MachineConfig struct {
 	Balance   bool
 
 	// Tests set these to simulate an earlier version or a busy machine.
-	level           uint32
+	level           uint32 // overrides the feature level, the number for what a version supports
 	balanceInterval time.Duration
 	queryBudget     time.Duration // overrides the time budget of short queries
 	processorTime   func() time.Duration

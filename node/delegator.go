@@ -20,18 +20,18 @@ type delegator struct {
 	node     *Node
 	routes   *routing.Table
 	balancer *balancer
-	recalls  chan struct{} // a semaphore of maxRecalls
-	links    sync.WaitGroup
+	recalls  chan struct{}  // a semaphore of maxRecalls
+	links    sync.WaitGroup // the running calls of serve
 	stopping context.Context
 	stop     context.CancelFunc
 
 	mu        sync.Mutex
-	moved     sync.Cond // signals the end of a move
-	followers map[string]*followerLink
-	delegates map[routing.Fabric]string
+	moved     sync.Cond                 // signals the end of a move
+	followers map[string]*followerLink  // by machine name
+	delegates map[routing.Fabric]string // the name of the follower that runs each delegated fabric
 	moving    map[routing.Fabric]bool
 	skipped   bool                   // reconciliation has left out a fabric because it was moving
-	pins      map[routing.Fabric]int // work that needs a fabric on the owner; the zero key counts for all
+	pins      map[routing.Fabric]int // work that needs a fabric on the owner; the zero key pins all fabrics
 }
 
 func newDelegator(owner *Node) *delegator {
@@ -129,7 +129,7 @@ func (d *delegator) close() {
 	d.links.Wait()
 }
 
-// exclusive runs a move of a fabric after those under way. pinned says that the fabric must not leave the owner.
+// exclusive calls move when no other move of the fabric is running. pinned says that the fabric must not leave the owner.
 func (d *delegator) exclusive(f routing.Fabric, move func(h *hosted, pinned bool) error) error {
 	d.mu.Lock()
 	for d.moving[f] {
@@ -201,7 +201,7 @@ func (d *delegator) pinAll() (unpin func()) {
 	return d.pin("", "")
 }
 
-// tryPin pins a fabric unless it is delegated, moves or was replaced.
+// tryPin pins a fabric unless it is delegated or moving, or h has been closed.
 func (d *delegator) tryPin(h *hosted) (unpin func(), ok bool) {
 	if d == nil || h == nil {
 		return func() {}, true
@@ -230,7 +230,7 @@ func (d *delegator) recallAll(from *followerLink) {
 // maxRecalls limits concurrent recalls. A fabric keeps serving while its recall waits.
 const maxRecalls = 16
 
-// recallIf checks its condition after the moves that are under way.
+// recallIf waits for any running move of a fabric, and then recalls the fabric if wanted returns true.
 func (d *delegator) recallIf(f routing.Fabric, wanted func(*hosted) bool) {
 	d.recalls <- struct{}{}
 	defer func() { <-d.recalls }()

@@ -25,10 +25,11 @@ import (
 // have all that it acknowledged, and then asks the anchor (the member that decides on membership) to end its membership. It does so
 // whenever the fabric's list no longer names it, so concurrent changes of the list lose no
 // data. Only Evict and a forced change of the list end a membership without that handover.
+// The list is part of the directory, the catalogue of fabrics that the system fabric replicates to every location.
 
 const (
 	methodLeave       = "leave"
-	methodLeaveForced = "leave-forced" // leave even if that deletes local collections
+	methodLeaveForced = "leave-forced" // leave even if that deletes local (unreplicated) collections
 	departTimeout     = 10 * time.Second
 	forcedWait        = 3 * time.Second // for the handover of a location that is removed by force
 	replyTime         = time.Second     // reserved from a caller's deadline for the reply
@@ -77,12 +78,14 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 	return false
 }
 
-// unlistedGate refuses writes at a location that rejoined because its directory was stale.
+// unlistedGate names the reason for refusing writes at a location that rejoined because its directory was stale.
 const unlistedGate = "unlisted"
 
-// refuseUntilListed refuses writes until the directory here is as new as the anchor's and lists this location. Otherwise the location
-// would commit its old transactions again just before it leaves, and the conflict records of those that are refused would be
-// deleted with the fabric.
+// refuseUntilListed refuses writes until the directory here is as new as the anchor's and lists this location. The parameter
+// is the version vector of the anchor's directory.
+//
+// A location that rejoins replays the unreplicated transactions of its earlier membership. If it did so just before it leaves again,
+// the conflict records of the transactions that fail would be deleted with the fabric.
 func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	if len(directory) == 0 {
 		return
@@ -120,7 +123,7 @@ func (h *hosted) depart(ctx context.Context) error {
 	}
 	defer func() {
 		h.departure.busy.Store(false)
-		n.changed.Add(1) // the gate may be closed though the location stays
+		n.changed.Add(1) // if the location stays, reconciliation must allow writes again
 	}()
 	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
 		l, exists := n.listings()[h.reg.ID]
@@ -283,14 +286,14 @@ func (h *hosted) askToLeave(ctx context.Context, location, method string) error 
 	if err := json.Unmarshal(data, &stamp); err != nil {
 		return fmt.Errorf("answer of %s: %w", location, err)
 	}
-	// Without this wait, its write to the list could win over a later one made here.
+	// Without this wait, the leaving location's write to the list could win over a later one made here.
 	return n.fabricByID(systemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: stamp.Origin, Time: stamp.Time}))
 }
 
 // leave takes this location out of the fabric gracefully. Losing local collections requires force.
 func (h *hosted) leave(ctx context.Context, force bool) error {
 	defer h.node.delegator.pinID(h.reg.ID)()
-	h = cmp.Or(h.node.fabricByID(h.reg.ID), h) // a recall has opened it again
+	h = cmp.Or(h.node.fabricByID(h.reg.ID), h) // pinning reopens a fabric that ran on another machine
 	if err := checkNoLocalData([]*hosted{h}); err != nil && !force {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}

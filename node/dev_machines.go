@@ -26,7 +26,7 @@ const (
 
 func devMachineName(k int) string { return string(rune('a' + k)) }
 
-// devMachineFolder gives the first machine the location's own folder, so that a location can grow with its data.
+// devMachineFolder gives the first machine the location's own folder, so that a location of one machine keeps its data when it gains more.
 func devMachineFolder(data, location string, k int) string {
 	if k == 0 {
 		return filepath.Join(data, location)
@@ -127,7 +127,7 @@ func (p devPorts) Dial(ctx context.Context, network, address string) (net.Conn, 
 func (d *Dev) machineConfig(c Config, i, k int) Config {
 	location := c.Location.Name
 	c.Data = devMachineFolder(d.cfg.Data, location, k)
-	c.HTTP.Listen, c.HTTP.FallbackURL = d.cfg.clientAddress(i, k), "http://"+d.cfg.clientAddress(i, 0) // the location keeps its URL under every owner
+	c.HTTP.Listen, c.HTTP.FallbackURL = d.cfg.clientAddress(i, k), "http://"+d.cfg.clientAddress(i, 0) // the location keeps its URL after a failover
 	c.Machine = MachineConfig{Name: devMachineName(k), Listen: devMachineAddress(location, k), Timeout: devMachineTimeout}
 	for other := range d.cfg.Machines {
 		if other != k {
@@ -185,7 +185,7 @@ func (d *Dev) readmit(ctx context.Context, location string) {
 	}
 }
 
-// DevMachine is one machine of a dev planet.
+// DevMachine is one machine of the installation that Dev runs.
 type DevMachine struct{ Location, Name, URL string }
 
 // Machines lists the machines of all locations, or nothing if each has only one.

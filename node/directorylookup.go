@@ -36,7 +36,8 @@ func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing 
 	})
 }
 
-// eachGeneration visits the listings of one name. Like Node.everyOf, it visits nothing until the directory is copied here.
+// eachGeneration visits the listings of one name: a fabric that is dropped and created again gets a new one.
+// Like Node.everyOf, it visits nothing until the directory is copied here.
 func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) {
 	decode := func(d fabric.Document) {
 		if doc, err := d.Value(); err == nil {
@@ -82,7 +83,7 @@ func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value
 		name := fabricName{l.Tenant, l.Name}
 		if l.Name == systemID {
 			if l.Generation() == 0 {
-				return // has the metadata of the system fabric
+				return // this document only holds the system fabric's metadata
 			}
 			l.Locations = maps.Clone(everywhere)
 		}

@@ -26,7 +26,7 @@ type EncryptionConfig struct {
 	KeyFile, Key string
 }
 
-const maxKeys = 64 << 10
+const maxKeys = 64 << 10 // bytes of a key file
 
 // keys reads the keys, and returns nil if none are configured.
 func (e EncryptionConfig) keys() (*encrypted.Keys, error) {
@@ -79,7 +79,8 @@ func adviseOnKey(err error) error {
 
 const fabricGroup = "fabric %d"
 
-// fabricOf groups the keys of a store by fabric, so that each has a data key of its own.
+// fabricOf groups the keys of a store by fabric, so that each has a data key (encryption key) of its own. group is empty outside
+// of fabrics. end is the exclusive upper bound of the group, or nil if it has none.
 func fabricOf(key []byte) (group string, end []byte) {
 	first := layout.Prefix(0)
 	switch {
@@ -137,7 +138,7 @@ func forgetDropped(db *pebble.DB, log *slog.Logger) {
 	}
 }
 
-// salvagePrefix starts the names of salvage files, which hold data that no other location may have (salvage.go).
+// salvagePrefix starts the names of salvage files, which hold data that may exist at no other location (salvage.go).
 const salvagePrefix = "salvage-"
 
 func isSalvage(name string) bool { return strings.HasPrefix(name, salvagePrefix) }

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
-// Evict ends the membership of a location. A refusal has changed nothing; a failure after the first change is in doubt.
+// Evict ends the membership of a location. A refusal has changed nothing; after a later failure the outcome is unknown (see inDoubt).
 func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
 	h, err := n.find(tenant, cmp.Or(name, systemID))
 	if err != nil {
@@ -106,7 +106,7 @@ func (e *evictor) scope() (fabrics []listing.Listing) {
 	return fabrics
 }
 
-// plan changes nothing. Its refusal names every obstacle, and every fabric that would be lost.
+// plan computes e.steps, and changes no fabric. If it refuses the eviction, the error names every obstacle, and every fabric that would be lost.
 func (e *evictor) plan(ctx context.Context) error {
 	fabrics := e.scope()
 	survey := e.survey(ctx, fabrics)
@@ -120,7 +120,7 @@ func (e *evictor) plan(ctx context.Context) error {
 		}
 		e.steps = append(e.steps, evictionStep{step, l})
 		outcomes[step.Outcome]++
-		// A blocked fabric that is not held here does not stop an eviction, unless it is a region or a replacement would have to join it.
+		// A blocked fabric stops the eviction only if a replacement would have to join it, it is a region, or this location holds it.
 		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || l.IsRegion() || e.node.fabricByID(l.ID) != nil)
 	}
 	idle := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
@@ -181,7 +181,7 @@ func (e *evictor) run(ctx context.Context) error {
 	for _, s := range e.steps {
 		switch {
 		case s.Executor == "":
-		case s.fabric.ID == cmp.Or(e.only, systemID): // until then, a repeated request finds the target and continues with the regions
+		case s.fabric.ID == cmp.Or(e.only, systemID): // last, because a retry needs the location to be a member of this fabric
 			last = append(last, []evictionStep{s})
 		default:
 			byExecutor[s.Executor] = append(byExecutor[s.Executor], s)
@@ -206,7 +206,8 @@ func (e *evictor) run(ctx context.Context) error {
 	return nil
 }
 
-// delist changes the lists before the membership, because a running location that is still listed would join again.
+// delist removes the locations from each fabric's list of desired locations. This precedes the end of their membership, because a
+// running location that is still listed would join again.
 func (e *evictor) delist(ctx context.Context) error {
 	changed := false
 	for _, s := range e.steps {

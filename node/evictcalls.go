@@ -16,7 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// An eviction makes two kinds of calls: a survey, which changes nothing, and orders to the members that evict.
+// An eviction makes two kinds of calls: a survey, which changes nothing, and orders to the members that evict (executors).
+// The targets are the locations to evict.
 const (
 	methodSurvey      = "eviction-survey"
 	methodOrder       = "eviction-order"
@@ -182,7 +183,7 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 			err = h.orGone(o.evictFrom(ctx, h))
 		}
 		unpin()
-		// A target that is off the list may have left by itself, and then no longer has the fabric.
+		// A target that is off the fabric's list of locations may have left by itself, and then no longer has the fabric.
 		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil
 		if err != nil && !left {
 			return err

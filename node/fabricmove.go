@@ -34,7 +34,7 @@ type stayError string
 
 func (e stayError) Error() string { return string(e) }
 
-// move lets a follower run a fabric, or the owner if to is nil. Unless it is forced, it fails with routing.ErrBusy rather than end a request.
+// move lets a follower run a fabric, or the owner if to is nil. Without force, it fails with routing.ErrBusy if it would abort a request.
 func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 	return d.exclusive(f, func(h *hosted, pinned bool) error {
 		switch {
@@ -59,6 +59,7 @@ func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 	})
 }
 
+// recall moves a fabric from its delegate back to the owner.
 func (d *delegator) recall(h *hosted, force bool) error {
 	if h.remote == nil {
 		return nil
@@ -103,7 +104,8 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 // moveTimeout ends the wait for a follower that answers pings but neither opens nor closes a fabric.
 const moveTimeout = 8 * time.Second
 
-// release asks the delegate to close the fabric. One that does not confirm this is disconnected, which ends all its fabrics.
+// release asks the delegate to close the fabric. A delegate that fails to answer is disconnected, which ends all its fabrics.
+// released is false if the delegate keeps the fabric because it is busy.
 func (r *remoteRunner) release(force bool) (carried *api.Carryover, released bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
@@ -166,6 +168,7 @@ func (d *delegator) reopen(closed *hosted) error {
 	return nil
 }
 
+// finish completes a move: it routes the waiting requests to the named follower, or to the owner if the name is empty.
 func (d *delegator) finish(h *hosted, follower string) {
 	n := d.node
 	n.memories.of(h.reg.ID).replay(h)
@@ -188,7 +191,8 @@ func (d *delegator) orRestart(err error) error {
 
 const locationsChanging = "it is new, or its locations are changing"
 
-// needsOwner returns why a fabric must run on the owner, or nothing. It covers every case in which reconciliation acts on a fabric.
+// needsOwner returns why a fabric must run on the owner, or "". It covers every case in which the owner has to reconcile
+// the fabric with the directory, the system fabric's list of fabrics and their locations.
 func (d *delegator) needsOwner(h *hosted) string {
 	n, status := d.node, h.fabric.Status()
 	here, system := n.cfg.Location.Name, n.fabricByID(systemID)

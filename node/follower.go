@@ -21,14 +21,14 @@ import (
 type follower struct {
 	machine.FollowerConfig
 	node      *Node
-	readIndex *rpc.Batcher
+	readIndex *rpc.Batcher // concurrent callers share one catchUp
 	fabrics   *followerFabrics
-	events    chan meshEvent
-	dismissed context.Context
+	events    chan meshEvent  // frames and link changes of other locations, relayed by the owner
+	dismissed context.Context // ends when the owner asks this follower to stop, or the connection ends
 	dismiss   context.CancelFunc
-	delivery  sync.WaitGroup
-	lastEvent uint64 // the number of the last event reported to the owner; only one report runs at a time
-	flush     func(context.Context)
+	delivery  sync.WaitGroup        // waits for deliverEvents
+	lastEvent uint64                // the number of the last entry of Node.Notable reported to the owner; only one report runs at a time
+	flush     func(context.Context) // sends the remaining usage and audit entries to the owner
 }
 
 func newFollower(cfg Config, s shared, following machine.FollowerConfig, url string) *follower {
@@ -113,7 +113,7 @@ func (f *follower) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	commit, err := replicated.DecodeCommit(reply[min(8, len(reply)):])
+	commit, err := replicated.DecodeCommit(reply[min(8, len(reply)):]) // the first 8 bytes are the catalog version
 	if err != nil {
 		return err
 	}
@@ -121,10 +121,11 @@ func (f *follower) catchUp(ctx context.Context) error {
 	return f.await(commit)
 }
 
-// maxFollowerLag is how long a follower waits for the shared log. Beyond that, the owner serves its clients better.
+// maxFollowerLag is how long a follower waits for the shared (Raft) log. Beyond that, the owner serves its clients better.
 const maxFollowerLag = 10 * time.Second
 
-// await ends the follower unless a commit is applied in time. A disk that hangs can block the wait beyond its deadline.
+// await waits until a commit is applied here, and ends the follower after maxFollowerLag. The timeout acts from another goroutine,
+// because a disk that hangs can block the wait beyond its deadline.
 func (f *follower) await(commit replicated.Commit) error {
 	ctx, cancel := context.WithTimeout(f.Owner.Context(), maxFollowerLag)
 	defer cancel()
@@ -172,6 +173,8 @@ func (f *follower) deliverEvents() {
 	}
 }
 
+// report answers the owner's poll with this machine's fabrics, load and new events. planetLevel is the feature level of the whole
+// installation (the planet): the number for what the versions at all its locations support.
 func (f *follower) report(ctx context.Context, planetLevel uint32) (followerReport, error) {
 	n := f.node
 	select {
@@ -228,7 +231,7 @@ func (f *follower) Close(ctx context.Context) error {
 	return err
 }
 
-// followerPlanet asks the owner for what needs the transport.
+// followerPlanet is a follower's api.Planet. It asks the owner for the state of the links to other locations.
 type followerPlanet struct {
 	api.Planet
 	owner *rpc.Conn
