@@ -4,13 +4,13 @@ import "github.com/selvedge-db/selvedge/value"
 
 const (
 	// RetainsOption in CollectionSpec.Extra marks a collection that holds the retained (last) message of each key of a stream.
-	// A user's collection that merely has such a name lacks the option, and has permissions of its own.
+	// A user's collection that merely has the name of such a collection lacks the option, and has permissions of its own.
 	RetainsOption = "retains"
 	// RetainedCopy is the field of such a document that holds the encoded message as subscribers receive it.
 	RetainedCopy = "message"
 )
 
-// withoutStaleCopy removes RetainedCopy from a document whose other members were edited, so that subscribers get the edit.
+// withoutStaleCopy removes RetainedCopy from a document whose other fields were edited, so that subscribers get the edit.
 func withoutStaleCopy(before, after value.Value) value.Value {
 	old, _ := before.Get(RetainedCopy)
 	if kept, _ := after.Get(RetainedCopy); old.Str() != "" && kept.Str() == old.Str() && !value.Identical(before, after) {

@@ -81,12 +81,12 @@ func (p *Prepared) schemaWrites() (out []schemaDocument) {
 	return out
 }
 
-// redefinition is one collection before and after a group.
+// redefinition is one collection before and after a group commit.
 type redefinition struct{ was, now *schema.Collection } // nil: did not exist, or was dropped
 
 // changeSchema applies the schema documents that the open group wrote: it deletes what was dropped, numbers what is new, and
-// updates visibility and expiry. It calls dropped before it deletes a collection. dropped is nil for a local drop, which has
-// seen all writes to the collection.
+// updates visibility and expiry. It calls dropped before it deletes a collection. dropped is nil for a drop made at this location,
+// because none of the writes applied here is concurrent with it.
 func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Collection) error) error {
 	old := c.schema
 	edit := old.Edit()
@@ -119,7 +119,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 		}
 	}
 	c.schema = next
-	c.upkeep.pointsTurn++
+	c.upkeep.pointsTurn++ // invalidates the maintenance of time series that was planned with the old schema
 	if err := c.promises.reviewReferences(old, touched); err != nil {
 		return err
 	}

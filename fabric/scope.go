@@ -20,13 +20,14 @@ const (
 	SubjectErased Code = "subject-erased"
 )
 
-// Scope says which region a fabric is. It is zero for a fabric that is not a region.
+// Scope says which region a fabric is, and is zero for other fabrics. A region is a child fabric for the rows that only some
+// locations of its parent may store.
 type Scope struct {
 	Region string
 	Parent func() *Fabric // returns this machine's copy of the parent fabric, which may be a read-only replica, or nil while there is none
 }
 
-// CheckSubject fails if the data subject of a key is moving, has moved or was erased in a view of the region.
+// CheckSubject fails if v, a view of the region, shows that the data subject of a key is moving, has moved or was erased.
 func (s Scope) CheckSubject(v *View, key string) error {
 	subject, ok := subjectIn(s.Region, key)
 	records, exists := v.state.schema.Collection(SubjectsCollection)
@@ -76,7 +77,8 @@ func subjectRefusal(record []byte) *Error {
 	return e
 }
 
-// checkNewPlacement checks the placement of a new collection against its other options.
+// checkNewPlacement checks a new collection's placement, the rule that assigns its rows to regions, against its other options.
+// declarations has the merge types by field.
 func checkNewPlacement(spec *CollectionSpec, declarations map[string]value.Value) error {
 	text := spec.Extra[schema.ExtraPlacement]
 	if text == "" || spec.Extra[schema.ExtraMaterialized] != "" {

@@ -145,7 +145,7 @@ func (seriesKind) each(v *View, c *schema.Collection, _ string, _ bool, visit fu
 	return p.EachText(func(text []byte) bool { return visit(Document{Collection: c.Name, Text: text}) })
 }
 
-// digest sums the points that a collection shows at the time of the view. It ignores stamps, because compaction discards them.
+// digest hashes the points that are visible at the time of the view. It ignores stamps, because compaction discards them.
 func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (uint64, error) {
 	if c.Series == nil {
 		return 0, nil
@@ -154,7 +154,7 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	if err != nil {
 		return 0, err
 	}
-	var closed points.Selector // members erase the points of moved or erased data subjects at different times
+	var closed points.Selector // omits the points of persons who have left the region or were erased: locations delete them at different times
 	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	if v.core.region != "" {
 		closed = func(text string) bool { return isClosedSubject(records.stateOfKey(text)) }

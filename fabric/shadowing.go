@@ -14,14 +14,14 @@ import (
 // Another location can create a replicated collection with the name of a local one. The name then stands for the local collection
 // until that is dropped. Readers of the changelog know collections by name, so the changelog records only the collection that the name stands for.
 
-// shadowed reports whether the name of the collection with a number stands for another, local collection.
+// shadowed reports whether name resolves to a local collection other than the one with the given number.
 func shadowed(s *schema.Schema, name string, number uint32) bool {
 	coll, ok := s.Collection(name)
 	return ok && coll.Local && coll.Number != number
 }
 
 // A replicated collection is uncovered when the local one that shadowed it is dropped.
-// The sequencer reads at most this much of the uncovered collection, because commits wait meanwhile.
+// The sequencer reads at most this much of the uncovered collection, because the read blocks commits.
 const (
 	maxUncoveredRecords = 1000
 	maxUncoveredBytes   = 4 << 20

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// MessageCount asks how many messages of each selection a stream has in the batches from a number on.
+// MessageCount asks how many messages of each selection a stream has in the batches numbered From and higher.
 type MessageCount struct {
 	From       uint64
 	Selections []messages.Selection
@@ -16,12 +16,12 @@ type MessageCount struct {
 // streamCounter is the counter that all views of a stream share.
 type streamCounter struct {
 	mu       sync.Mutex
-	spec     StreamSpec // the counter starts again when it changes, because compaction may have run in between
-	erasedAt uint64     // likewise after an erasure
+	spec     StreamSpec // the counter is reset when the spec changes, because compaction may have run in between
+	erasedAt uint64     // the counter is also reset when Streams.erasedAt changes
 	counter  messages.Counter
 }
 
-// Run counts in a view. It reads the messages that no count has read since the fabric was opened, and few others.
+// Run returns one count for each selection. Partial sums are cached while the fabric is open, so it reads few messages a second time.
 func (q MessageCount) Run(v *View, stream *Collection) ([]int64, error) {
 	r, err := v.stream(stream)
 	if err != nil {

@@ -131,7 +131,7 @@ func (streamKind) each(v *View, coll *schema.Collection, _ string, reverse bool,
 	})
 }
 
-// count returns the number of messages. It has to scan them only until upkeep has finished a truncation.
+// count returns the number of messages. It scans them while upkeep is still deleting truncated ones, which the stored count includes.
 func (k streamKind) count(v *View, coll *schema.Collection) (n int64, err error) {
 	r, err := v.stream(coll)
 	if err != nil {
@@ -158,7 +158,7 @@ func (streamKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 
 // truncate deletes nothing at once. The messages become invisible, and upkeep deletes them in batches.
 func (streamKind) truncate(m *merging, _ *schema.Collection, _ clock.Stamp, _ clock.Vector, _ *sequencer.Prepared) error {
-	m.core.streams.pass.began = 0
+	m.core.streams.pass.began = 0 // the next pass is due at once
 	return nil
 }
 
@@ -176,7 +176,7 @@ func (streamKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepare
 	c.streams.arrived = append(c.streams.arrived, dropped.Number)
 }
 
-// digest sums the messages within their retention, including those that this location has already deleted.
+// digest hashes the messages within their retention, including those that this location has already deleted.
 func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) (sum uint64, err error) {
 	if coll.Stream == nil {
 		return 0, nil
@@ -229,11 +229,12 @@ const (
 type streamPass struct {
 	began           int64             // wall ms
 	next            uint32            // number of the next stream; 0 between passes
-	swept           map[uint32]uint64 // the progress of a truncation, by stream number
+	swept           map[uint32]uint64 // by stream number: the batch at which the deletion of truncated messages continues
 	awaitsWatermark bool              // a batch is expired by the wall clock, but not yet by the watermark
 }
 
-// maxWatermarkLagMs is how long retention waits for the watermark while a location is unreachable.
+// maxWatermarkLagMs is how long retention waits for the watermark: the time up to which the log entries of all locations are applied
+// here. The watermark stalls while a location is unreachable.
 const maxWatermarkLagMs = 10_000
 
 // upkeep deletes expired messages and those that a truncation removed.
@@ -401,7 +402,8 @@ func (k *retentionRound) computeCutoff(from uint64) error {
 	return k.loadReaders()
 }
 
-// loadReaders loads the holds on the stream, and the positions of its readers and global subscriptions.
+// loadReaders loads what delays the deletion of expired batches: holds (records that pin a batch), and the positions of readers,
+// pipelines and global subscriptions (those that all locations share).
 func (k *retentionRound) loadReaders() error {
 	var err error
 	k.readers = nil
@@ -434,7 +436,7 @@ func (k *retentionRound) deletable(b *Batch) bool {
 	return k.olderThan(b, 1) && (k.olderThan(b, 2) || b.Number < k.needed && !neededGlobally())
 }
 
-// countSkipped counts expired messages as skipped for each reader that has not passed them. After a snapshot a reader's
+// countSkipped counts expired messages as skipped for each reader that has not passed them. After a snapshot is installed, a reader's
 // progress is unknown until it stores its position again, and nothing is counted, to avoid false alarms.
 func (k *retentionRound) countSkipped(number uint64, messages int64) {
 	for i := range k.readers {

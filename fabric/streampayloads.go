@@ -16,8 +16,8 @@ import (
 // Messages that expire here are also stripped from the local log, even if another location still needs the entry. That location
 // receives the entry without them and tells its readers how many they missed.
 
-// learnStrippable records permanently that every member reads strippable entries; later members must do so to join. Until then
-// messages are logged in the older form and stay in the log until all locations have them.
+// learnStrippable records permanently that every location of the fabric can read strippable entries; new ones must be able to.
+// Before that is recorded, messages are logged in the older form and stay in the log until all locations have them.
 func learnStrippable(f *Fabric) {
 	core := f.Core()
 	if core.streams.strippable.Load() || !hasReplicatedStreams(f) || f.FeatureLevel() < feature.Strippable {

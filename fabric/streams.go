@@ -30,9 +30,9 @@ type Streams struct {
 	watchers streamWatchers
 	counters sync.Map      // a *streamCounter by the number of its stream
 	erasedAt atomic.Uint64 // the number of the last commit that erased messages
-	// awaitsWatermark is set while expired messages wait for the watermark, which keeps the fabric from being idle.
+	// awaitsWatermark is set while the deletion of expired messages waits for the watermark (see maxWatermarkLagMs). The fabric is not idle then.
 	awaitsWatermark atomic.Bool
-	// strippable is set once every member reads log entries whose messages can be stripped.
+	// strippable is set once every member reads log entries from which expired messages can be removed.
 	strippable atomic.Bool
 
 	// The sequencer's lock guards the fields below.
@@ -85,7 +85,7 @@ type PositionWrite struct {
 	// is stored as 1, the first number.
 	Passed uint64
 	Data   []byte // nil removes the position
-	// Partition advances a partition of a global subscription instead, unless it is nil.
+	// Partition, if set, makes this the position of a partition of a global subscription, which all locations share.
 	Partition *PartitionWrite
 	// Cells are committed with the position, after those of the Transaction.
 	Cells []CellsWrite
@@ -305,7 +305,7 @@ func (m *merging) messages(ch *codec.Change) error {
 	return nil
 }
 
-// droppedMessages records messages for a stream that has ended, as one conflict.
+// droppedMessages records messages for a stream that was dropped, as one conflict.
 func (m *merging) droppedMessages(ch *codec.Change, stamp clock.Stamp) {
 	count := messagesOf(ch)
 	m.conflict(ConflictRecord{Collection: ch.Collection, Reason: "dropped", At: m.wallMs, Lost: ConflictSide{Present: true, Stamp: stamp,
@@ -372,7 +372,7 @@ func (v *View) ArrivedAt(stream *Collection, wallMs int64) (uint64, error) {
 	return r.ArrivedAt(r.Reader, wallMs)
 }
 
-// LastAtOrBefore finds the last remaining message at or before an index of the batch with a number.
+// LastAtOrBefore finds the last remaining message at or before the given batch number and index.
 func (v *View) LastAtOrBefore(stream *Collection, number uint64, index uint32) (stamp clock.Stamp, at uint32, found bool, err error) {
 	r, err := v.stream(stream)
 	if err != nil {
@@ -425,8 +425,8 @@ func (ss *Streams) groupEnds() []streamEnd {
 	return out
 }
 
-// DurableEnd returns the number below which all batches that a view shows of a stream are durable. Watch announces
-// the rest. So a reader does not wait for messages published after the ones that woke it.
+// DurableEnd returns a batch number below which all of the stream's batches in v are durable. A reader stops there instead of waiting
+// for the sync of later batches, which Watch announces.
 func (ss *Streams) DurableEnd(ctx context.Context, v *View, stream *Collection) (uint64, error) {
 	if v.number <= v.core.DurableNumber() {
 		return math.MaxUint64, nil

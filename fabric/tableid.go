@@ -19,7 +19,7 @@ type TableID struct {
 // tableOwner is what a table belongs to. An owner that is gone never returns.
 type tableOwner struct {
 	kind byte
-	key  string // the key of a declaration, the identity of a collection, or the run of scratch tables
+	key  string // by kind: a SubscriptionKey, the identity of a collection, or the random id of a run
 	id   string // of a subscription
 }
 
@@ -32,15 +32,15 @@ const (
 	ownedByRun          = 'x' // a run lasts as long as a Core
 )
 
-// SubscriptionTable names a replicated table of the global subscription with a SubscriptionKey and an id. Any of its partitions may write the table,
-// so that one can continue with the state of another; the caller ensures that only one does at a time. The table is deleted
-// after the subscription is removed or moved, or its stream is dropped.
+// SubscriptionTable names a replicated table of a global subscription, which all locations share. declarationKey is its SubscriptionKey.
+// Any of its partitions may write the table, so that one can continue with the state of another; the caller ensures that only one
+// does at a time. The table is deleted after the subscription is removed or moved, or its stream is dropped.
 func SubscriptionTable(declarationKey, id, name string) TableID {
 	return TableID{name, layout.ReplicatedScope, tableOwner{ownedBySubscription, declarationKey, id}}
 }
 
-// LocalSubscriptionTable is like SubscriptionTable, but stays at this location. An eviction or a restore can change the position
-// of a partition and leaves the table as it is, so the name should include the writer's origin.
+// LocalSubscriptionTable is like SubscriptionTable, but stays at this location. Evicting or restoring the location can change the
+// position of a partition but not the table. So the name should include the writer's clock.Origin, which is new after either.
 func LocalSubscriptionTable(declarationKey, id, name string) TableID {
 	return TableID{name, layout.LocalScope, tableOwner{ownedBySubscription, declarationKey, id}}
 }

@@ -19,9 +19,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Tables stores the state tables (package state) of a fabric. They are written with a Transaction and read through a View.
+// Tables stores the state tables (package state) of a fabric, whose key-value pairs are called cells.
+// They are written with a Transaction and read through a View.
 //
-// A replicated table is written only together with the position of a partition, which one location owns at a time, with handovers
+// A replicated table is written only together with the position of a subscription's partition, which one location owns at a time, with handovers
 // in causal order. So all locations apply its changes in one order, without reads or merge metadata.
 //
 // Like Streams it belongs to one Core, so callers do not keep it.
@@ -66,8 +67,8 @@ func (ts *Tables) MayGrow(bytes int64) bool {
 	return bytes < ts.MaxBytes() && (f == nil || f.cfg.CheckGrowth == nil || f.cfg.CheckGrowth() == nil)
 }
 
-// Replicates reports whether replicated tables may be written, which needs a global subscription and feature.Cells at every member. It then
-// stays true, also after a restart without contact to the others, and older versions cannot join.
+// Replicates reports whether replicated tables may be written, which needs a global subscription and feature.Cells at every member.
+// Once true it stays true, even after a restart with the other members unreachable, and locations with older versions cannot join.
 func (ts *Tables) Replicates() bool {
 	if f := ts.core.streams.fabric; !ts.replicates.Load() && f != nil {
 		if _, subscribed := f.Collection(PartitionsCollection); subscribed && f.FeatureLevel() >= feature.Cells {
@@ -140,7 +141,7 @@ func eachTable(r kv.Reader, lower, upper []byte, visit func(id TableID, size int
 	return errors.Join(err, it.Close())
 }
 
-// collectionSet has the names by which owners refer to the collections of a schema.
+// collectionSet has the names by which a tableOwner refers to the collections of a schema.
 type collectionSet struct {
 	schema     *schema.Schema
 	identities map[string]bool
@@ -195,7 +196,7 @@ func (ts *Tables) digest(ctx context.Context, v *View) (uint64, error) {
 		space := id.cellSpace(ts.core.keys)
 		return true, each(v.reader, space, layout.End(space), func(key, cell []byte) error {
 			if ts.core.region != "" && id.parksMessages() && bytes.HasPrefix(key[len(space):], id.copyCells()) {
-				return d.checkContext() // members erase copies at different times; the other cells list the messages
+				return d.checkContext() // skip copies of messages, which locations erase at different times; the other cells list those messages
 			}
 			d.buffer = append(codec.AppendBytes(d.buffer[:0], key[layout.PrefixLen:]), cell...)
 			d.sum += xxhash.Sum64(d.buffer)

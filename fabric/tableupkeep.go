@@ -111,7 +111,8 @@ func (ts *Tables) deleteOwnerless(wallMs int64) (more bool, err error) {
 	return more, c.quietly(&work)
 }
 
-// ownerRemovalIsStable reports whether the removal of a missing owner has reached every member. Until then an eviction can undo it.
+// ownerRemovalIsStable reports whether the removal of a missing owner has reached every member. Before that, evicting the
+// location that made the removal can undo it.
 func (ts *Tables) ownerRemovalIsStable(o tableOwner) bool {
 	if o.local() {
 		return true

@@ -105,7 +105,8 @@ func (ts *Tables) checkOwner(p *Prepared, w *CellsWrite) *Error {
 	return nil
 }
 
-// checkReplicated refuses a write that no partition fences, or that a member could not read.
+// checkReplicated refuses a write that another location could not read, or that lacks a PartitionWrite of its subscription. The
+// PartitionWrite fences off former owners of the partition, which error messages call a slice.
 func (ts *Tables) checkReplicated(t *Transaction, id TableID) *Error {
 	prefix := PartitionKey(id.owner.id, "")
 	fences := func(w PositionWrite) bool { return w.Partition != nil && strings.HasPrefix(w.Partition.Key, prefix) }

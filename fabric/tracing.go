@@ -62,7 +62,7 @@ type causeRun struct {
 	cause cause
 }
 
-// add returns the runs with the cause of the messages from an index on.
+// add records that c is the cause of the messages that start at index from.
 func (r causeRuns) add(from int, c cause) causeRuns {
 	if len(r) == 0 && c == 0 || len(r) > 0 && r[len(r)-1].cause == c {
 		return r

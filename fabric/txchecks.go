@@ -15,7 +15,7 @@ import (
 type txChecks struct {
 	immediate bool
 	only      *Refusals // selects the writes that fail at once; nil for all
-	// outOfBounds is the first change of a replicated counter that was refused by the local copy alone.
+	// outOfBounds is the first change of a replicated bounded counter that was refused by its local value, which may be stale.
 	outOfBounds *escrowShortage
 }
 
@@ -25,8 +25,9 @@ type txChecks struct {
 // commit.
 func (t *Tx) CheckEachWrite() { t.checks.immediate = true }
 
-// ConfirmRefusals waits until the commits of other locations are applied here, if a bounded counter has refused a write: one of them may have made
-// room. The commit then detects that as a conflict. The error is RightsUnreachable when a location does not answer.
+// ConfirmRefusals does nothing unless a bounded counter has refused a write. It then waits until the commits of other locations are applied
+// here. If one of them has made room in the counter, this transaction's commit fails with Conflict.
+// The error is RightsUnreachable when a location does not answer.
 func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 	s := t.checks.outOfBounds
 	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil {

@@ -146,7 +146,7 @@ func (c constraintCheck) requireTargets(targets []target) error {
 }
 
 // requireDocument records that the transaction needs the home of a strong document on which it depends. It also reads the
-// document, so that releaseResources can return the home of an absent one.
+// document, so that releaseResources can hand the home of an absent one back to the default owner.
 func (c constraintCheck) requireDocument(coll *schema.Collection, key string) error {
 	isHome, err := c.atHome(coll, key)
 	switch {

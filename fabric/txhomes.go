@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// requireReadHomes makes a transaction at the level strong require the homes of the strong documents that it has read. A home is
-// the exclusive right to write such a document. Otherwise two locations could each write what the other has read (write skew). A
-// home arrives with all writes made there, so the reads are validated against them.
+// requireReadHomes makes a transaction with TxOptions.Strong require the homes of the strong documents that it has read. A home is
+// one location's exclusive right to write such a document. Without this, two locations could each write what the other has read (write
+// skew). A home arrives with all writes of its previous holder, so the reads are validated against them.
 func (e *txEnding) requireReadHomes(c constraintCheck) error {
 	if !e.tx.options.Strong {
 		return nil
@@ -78,7 +78,8 @@ func (ps *Promises) HomeMoved(collection string, known clock.Vector) (bool, erro
 		return false, err
 	}
 	transfer, _ := codec.RecordRev(record)
-	return known.At(transfer.Origin) < transfer.Time && state.members.StateOf(transfer.Origin) != member.Closed, nil // vectors omit closed incarnations
+	// Vectors omit the origins that have left the fabric or were evicted.
+	return known.At(transfer.Origin) < transfer.Time && state.members.StateOf(transfer.Origin) != member.Closed, nil
 }
 
 // VisibleVector returns the vector of the state that a reader would see now, durable or not.

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// txStreams holds the messages, positions and cells of an interactive transaction. Not even the transaction can read them before its
-// commit.
+// txStreams holds the messages, reader positions and state table writes (cells) of an interactive transaction. Not even the transaction
+// can read them before its commit.
 type txStreams struct {
 	published []publication
 	messages  int
@@ -23,7 +23,7 @@ type publication struct {
 	stream   *schema.Collection
 	messages int
 	data     []byte // without the head of a batch
-	producer []byte // the tags of the messages
+	producer []byte // the result of messages.AppendTags, stored as the batch's producer name
 	causes   causeRuns
 }
 

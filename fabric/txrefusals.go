@@ -4,7 +4,7 @@ import "errors"
 
 // Refusals are the constraint violations that failed the commits of earlier runs of a transaction.
 //
-// Constraints (schema.Promises) are normally deferred to the commit, where a function can no longer catch the error. So the function is
+// Constraints (schema.Promises) are normally deferred to the commit, where a user's function can no longer catch the error. So the function is
 // run again, and the write that caused the violation is checked immediately. Other writes stay deferred, so that those which are valid
 // only at the end still succeed.
 //

@@ -12,10 +12,10 @@ type Savepoint struct {
 	tx        *Tx
 	changes   overlay.Version
 	documents map[*writing]savedDocument // the earlier state of the documents written since the savepoint
-	added     map[uint32]int64
+	added     map[uint32]int64           // Tx.added
 	streams   txStreams
-	points    int
-	kept      int
+	points    int // len(Tx.points)
+	kept      int // Tx.kept
 }
 
 type savedDocument struct {

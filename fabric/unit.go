@@ -34,7 +34,7 @@ func (d *writing) completeUnits(ops []crdt.Op) []crdt.Op {
 	return ops
 }
 
-// assignOp returns the operation that writes a whole member of the document.
+// assignOp returns the operation that writes a whole top-level field of the document.
 func assignOp(top string, v value.Value) crdt.Op {
 	kind := crdt.OpAssign
 	if v.Kind() == value.KindObject {

@@ -80,7 +80,7 @@ func idleIntervalOf(f *Fabric) time.Duration {
 	return idleInterval
 }
 
-// IdleAlone reports whether the fabric is idle and has no other members, so that nothing waits for its vouched time.
+// IdleAlone reports whether the fabric is idle and has no other members, so that nothing waits for its vouched time (see upkeepLoop).
 func (f *Fabric) IdleAlone() bool {
 	return isAlone(f) && isIdle(f)
 }

@@ -15,6 +15,8 @@ import (
 // visibility decides which documents are visible in collections with references. The result depends only on the merged
 // documents, so it is the same at every location.
 //
+// A child is a document that refers to another, its parent. ForeignKey.HideChild selects one of two rules.
+//
 // Parent rule: a removed document stays visible ("retained") while a visible document refers to it. Removed documents in a
 // cycle do not retain each other.
 //
@@ -38,11 +40,11 @@ type visibilityNode struct {
 	*writing
 	doc            *crdt.Document // the merged state; nil if the record is up to date
 	written        bool           // it was added, not reached through a reference
-	alive          bool           // it exists by its own registers, before the rules apply
-	shown          bool
-	opened         bool
-	childRuleDone  bool // the child rule was applied to its referrers
-	parentRuleDone bool // the parent rule was applied to it
+	alive          bool           // it exists according to its own merged writes, before the rules apply
+	shown          bool           // it is visible under the rules
+	opened         bool           // it is in visibility.open
+	childRuleDone  bool           // the child rule was applied to its referrers
+	parentRuleDone bool           // the parent rule was applied to it
 }
 
 func newVisibility(c *Core, get func([]byte) ([]byte, error), note func(uint64), inOrder bool) *visibility {

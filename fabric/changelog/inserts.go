@@ -27,7 +27,7 @@ func insertBits(transactions []Transaction) (bits []byte) {
 	return bits
 }
 
-// appendTrailer appends the trailer after a transaction with the stamp last.
+// appendTrailer appends the trailer to a record. last is the stamp of the transaction before it.
 func appendTrailer(dst, bits []byte, last clock.Stamp) []byte {
 	dst = codec.AppendUvarint(appendStampAfter(dst, clock.Stamp{}, last), 1)
 	return appendChange(dst, &Change{Type: Drop, Name: string(bits), Key: trailerKey}, clock.Stamp{})

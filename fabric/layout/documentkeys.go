@@ -14,7 +14,7 @@ func (DocumentKeys) Contains(key []byte) bool {
 func (DocumentKeys) Overlaps(lower, upper []byte) bool {
 	fabric, ok := FabricOf(lower)
 	if !ok || !bytes.HasPrefix(upper, lower[:PrefixLen]) {
-		return string(lower) < "g" && string(upper) > "f"
+		return string(lower) < "g" && string(upper) > "f" // the keys of all fabrics begin with 'f'
 	}
 	space := NewKeys(fabric).Space(nil, Documents)
 	return bytes.Compare(lower, End(space)) < 0 && bytes.Compare(upper, space) > 0

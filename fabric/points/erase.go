@@ -24,7 +24,8 @@ func (s Selector) has(name []byte) bool {
 	return false
 }
 
-// Eraser is a round that deletes whole series with their roll-ups. It needs no declaration, so it serves every layout.
+// Eraser builds a Round that deletes whole series with their roll-ups. It does not need the collection's declaration, so it works on
+// points in any layout.
 type Eraser struct {
 	round   *Round
 	selects Selector

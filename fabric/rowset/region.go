@@ -10,6 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
+// A region is a child fabric that only some locations hold. It stores the rows of placed collections; the other, global collections
+// are in its parent fabric.
+
 // openParent opens the snapshot from which a region reads global collections. It returns nil if the fabric is not a region.
 func (s *Store) openParent() (*Snapshot, error) {
 	if s.fabric.Scope.Parent == nil {

@@ -22,7 +22,7 @@ type Schema struct {
 	references *btreemap.BTreeMap[reference, *Collection]
 	// definitions has the Definition of each placed collection, by the key of the schema document.
 	definitions *btreemap.BTreeMap[string, *Definition]
-	// placed counts the collections of byNumber that have a placement.
+	// placed counts the collections of byNumber that are placed: their rows are stored in regions (child fabrics).
 	placed int
 }
 
@@ -50,7 +50,7 @@ func (s *Schema) named(name string) (nameEntry, bool) {
 	return n, ok
 }
 
-// Collection finds a live collection by name.
+// Collection finds a live (not dropped) collection by name.
 func (s *Schema) Collection(name string) (*Collection, bool) {
 	if n, _ := s.named(name); len(n.live) > 0 {
 		return n.live[0], true
@@ -58,7 +58,7 @@ func (s *Schema) Collection(name string) (*Collection, bool) {
 	return nil, false
 }
 
-// Shared finds the live collection with a name that all locations have. A local one may hide it here.
+// Shared finds a live replicated collection by name, even if a local one of that name hides it here.
 func (s *Schema) Shared(name string) (*Collection, bool) {
 	c := s.parent(name, false)
 	return c, c != nil

@@ -65,7 +65,7 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 	return d, err
 }
 
-// Declared returns the promises after a declaration. Existing promises keep their numbers, and the owner is unchanged.
+// Declared returns the promises after a declaration. Existing promises keep their numbers, and Owner changes only if there were none.
 func (p *Promises) Declared(d Declaration) Promises {
 	next := *p
 	if d.Home != nil {
@@ -98,7 +98,7 @@ func (p *Promises) Declared(d Declaration) Promises {
 	return next
 }
 
-// StrongName is the name of the promise that documents are strong.
+// StrongName is the name of the promise that documents are strong: only one location at a time, their home, may write them.
 const StrongName = "strong"
 
 // Names lists the promises, each by the name that errors and states show: strong, unique(country,passport),

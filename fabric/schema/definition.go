@@ -28,7 +28,7 @@ import (
 //
 // NAME is a member of an ordinary schema document, "extra/OPTION", "indexes/INDEX" or "placement/JSON". VERSION has the time and
 // origin of the change and a hash of the value, in hexadecimal digits of fixed width. The highest version of a name counts, and the
-// next write removes the others. Ordinary members, which a concurrent creation without placement leaves, do not count.
+// next write removes the others. A concurrent creation without placement leaves ordinary members in the document; they are ignored.
 
 // SettingsMember is the member of a schema document that has the settings of a placed collection.
 const SettingsMember = "settings"
@@ -67,7 +67,7 @@ func (s setting) time() clock.Time {
 	return clock.Time(t)
 }
 
-// Definition is the schema document of a placed collection, which may be dropped. It never changes.
+// Definition is the schema document of a placed collection, live or dropped. It is immutable.
 type Definition struct {
 	Identity
 	Dropped   bool

@@ -9,6 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A location's escrow ("rights" in stored names) is the amount by which it may change a bounded counter without asking the others.
+//
 // The initial escrow of a bounded counter (crdt.Bounds.Initial) belongs to the location that declared it. CollectionSpec.Extra
 // has one register per field that names this location. Of two concurrent declarations the later stamp wins. Until every member
 // knows the winner, the register says "pending" and no location holds the escrow.

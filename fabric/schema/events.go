@@ -5,7 +5,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A collection with events has a stream for them: a Collection without a schema document of its own. The stream is derived from
+// A collection with the option "events" publishes its changes to a stream: a Collection without a schema document. The stream is derived from
 // the option, so a merge never leaves one without the other. Each time the option is turned on, the stream gets a new
 // generation, because some locations may have deleted the messages of the previous one.
 

@@ -64,7 +64,7 @@ func (f *ForeignKey) Name() string { return f.From.Name + "." + f.Field }
 // Linked reports whether foreign keys begin or end at the collection.
 func (c *Collection) Linked() bool { return len(c.References)+len(c.ReferencedBy) > 0 }
 
-// Retains reports whether documents of the collection stay while others refer to them.
+// Retains reports whether documents of the collection stay visible after their removal while others refer to them.
 func (c *Collection) Retains() bool {
 	return slices.ContainsFunc(c.ReferencedBy, func(f *ForeignKey) bool { return !f.HideChild })
 }

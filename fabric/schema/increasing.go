@@ -50,8 +50,8 @@ func (c *Collection) addIncreasing() {
 	}
 }
 
-// IncreasingField finds the declared field by its name or by the name of the object that contains it. An empty name selects the
-// only one.
+// IncreasingField finds the declared field by its name or by the name of the object that contains it. The name may be empty
+// if the collection has only one increasing field.
 func (c *Collection) IncreasingField(name string) (field string, path value.Path, found bool) {
 	for _, f := range c.Promises.Increasing {
 		at, orderBy, err := IncreasingAt(c.Declared, f)

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// ExtraMovedTo is the option that gives a collection another name. Its identity stays: entries, store keys and digests keep the
+// ExtraMovedTo is the option that renames (moves) a collection. Its identity stays: log entries, store keys and digests keep the
 // name that it was created with. So a move copies nothing, and a location that does not know the option keeps replicating the
 // collection under the old name.
 const ExtraMovedTo = "movedTo"
@@ -31,7 +31,7 @@ func (s *Schema) NameOf(stored string, generation uint32) string {
 }
 
 // NextGeneration is the generation of a new collection. It is 0 for one that takes the name of a moved collection: a location
-// that does not know of moves gives a name to the highest generation, and its users must still find their own documents there.
+// that does not know ExtraMovedTo resolves a name to its highest generation, and its users must still find the moved collection.
 func (s *Schema) NextGeneration(name string, local bool) uint32 {
 	n, _ := s.named(name)
 	if !local && slices.ContainsFunc(n.moved, func(c *Collection) bool { return !c.Local }) {

@@ -2,8 +2,8 @@ package schema
 
 import "github.com/selvedge-db/selvedge/region"
 
-// ExtraPlacement is the option of a collection whose rows are stored in regions. If two locations create a collection concurrently
-// and only one sets the option, the collection is placed.
+// ExtraPlacement is the option of a placed collection, whose rows are stored in regions: child fabrics that only some locations hold.
+// If two locations create a collection concurrently and only one sets the option, the collection is placed.
 const ExtraPlacement = "placement"
 
 // PlacementOf reads the placement from the options in CollectionSpec.Extra. It returns nil for none.

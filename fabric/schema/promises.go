@@ -25,7 +25,7 @@ type Promises struct {
 	Unique     [][]string  // the fields of each unique key
 	Check      []string    // predicates over one document
 	Reference  []Reference // by field
-	Increasing []string    // fields that only grow until they are sealed
+	Increasing []string    // fields that only grow until a write seals (freezes) them
 	// Numbers maps the name of each promise to the number of its declaration.
 	Numbers map[string]uint64
 	// Named lists the fields of each check, so that all locations merge them alike even if they parse its text
@@ -261,8 +261,8 @@ func (p *Promises) Text() string {
 // PromisesOf reads the promises from the options in CollectionSpec.Extra.
 func PromisesOf(extra map[string]string) Promises { return readPromises(extra[ExtraPromises]) }
 
-// readPromises is the inverse of Text. It skips the parts that only a newer version can read, because a location of this
-// version never joins a fabric with such a promise.
+// readPromises is the inverse of Text. It returns no promises if it cannot parse the invariants. Only a newer version writes
+// such invariants, and a location of this version never joins a fabric that has them.
 func readPromises(text string) Promises {
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if text == "" || err != nil {

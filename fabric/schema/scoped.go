@@ -14,7 +14,7 @@ import (
 const (
 	scopedPrefix = "region:"
 	// scopedOwner has Promises.Owner. It is the region's anchor (the member that decides on membership),
-	// so that members that copy concurrently choose the same one.
+	// so that locations that copy the Definition into the region concurrently choose the same owner.
 	scopedOwner = scopedPrefix + "owner"
 	// scopedSince, followed by a field, has Reference.Since.
 	scopedSince = scopedPrefix + "since:"
@@ -65,13 +65,13 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 	}
 	for name, number := range p.Numbers {
 		if version := d.scoped(scopedWithdrawn + name); version != "" {
-			p.Numbers[name] = (number ^ hashOf(version)>>12) | 1
+			p.Numbers[name] = (number ^ hashOf(version)>>12) | 1 // never zero, and with 52 bits exact as a JSON number
 		}
 	}
 	return withNested(doc, "extra", ExtraPromises, value.String(p.Text()))
 }
 
-// AddScoped adds the options of a region to the patch that turns d into next. now is later than every entry that the member has.
+// AddScoped adds the options of a region to the patch that turns d into next. now is later than every log entry that this location has.
 func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock.Origin, now clock.Time) value.Value {
 	set := func(option, text string) { patch = withNested(patch, "extra", option, value.String(text)) }
 	if d.scoped(scopedOwner) == "" {

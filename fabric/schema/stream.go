@@ -12,17 +12,18 @@ const ExtraStream = "stream"
 
 // StreamSpec declares a stream.
 type StreamSpec struct {
-	// Retention is the minimum time for which messages are kept. They then stay until all stored positions have passed them, but at
+	// Retention is the minimum time for which messages are kept. They then stay until the stored positions of all readers have passed them, but at
 	// most for twice the retention. 0 means DefaultRetention.
 	Retention time.Duration
-	// Whole is the Unix time in milliseconds since which no location has deleted a message because of an earlier, shorter retention.
+	// Whole is the Unix time in milliseconds from which the stream is complete. Some locations may have deleted older messages under an
+	// earlier, shorter retention.
 	Whole int64
 	// Compact keeps the last message of each key beyond the retention. It is the Unix time in milliseconds from which this holds: no
 	// location has deleted such a message that was published since. It is 0 for a stream that is not compacted.
 	Compact int64
 }
 
-// CompactAll is the StreamSpec.Compact of a new stream.
+// CompactAll is the StreamSpec.Compact of a stream that is compacted from its creation.
 const CompactAll = 1
 
 // DefaultRetention is the retention of streams that declare none.

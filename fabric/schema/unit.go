@@ -10,7 +10,7 @@ import (
 // Unit is a group of fields that merge as one: writing one field writes them all, so the latest write wins for the whole group.
 // Otherwise a merge of two valid documents could violate a declared constraint.
 type Unit struct {
-	Tops  []string     // the members of the document that hold the fields, in order; each is written whole
+	Tops  []string     // the top-level members of the document that hold the fields, sorted; each is written whole
 	Paths []value.Path // the fields
 }
 

@@ -10,9 +10,9 @@ import (
 
 // These are the keys of further options in CollectionSpec.Extra.
 const (
-	ExtraGeneratesKeys = "generatesKeys"
-	ExtraSchema        = "schema"       // what documents must look like, see package validation; "" for anything
-	ExtraMaterialized  = "materialized" // of a local collection: the query whose rows it holds
+	ExtraGeneratesKeys = "generatesKeys" // not empty if users may not choose the keys of new documents
+	ExtraSchema        = "schema"        // what documents must look like, see package validation; "" for anything
+	ExtraMaterialized  = "materialized"  // of a local collection: the query whose rows it holds
 )
 
 // Validator checks documents before they are written here. It may be used from many goroutines.

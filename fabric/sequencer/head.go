@@ -11,12 +11,12 @@ import (
 
 // StoredHead is the state record that every group commit writes.
 type StoredHead struct {
-	Order    uint64
+	Order    uint64 // the number of the last changelog record
 	LogBytes uint64
-	Mark     clock.Time // the clock's high-water mark; unlike a vector, it covers closed incarnations
-	Ceiling  clock.Time // upper bound of all stamps and of the times vouched to other locations
+	Mark     clock.Time // the clock's high-water mark; unlike Vector, it covers origins that have left the fabric or were evicted
+	Ceiling  clock.Time // upper bound of all stamps and of the times up to which this location has told others that its log is complete
 	Vector   clock.Vector
-	// Partial means that Vector has only the rows above the base vector, which is a separate record. With hundreds of locations the
+	// Partial means that Vector has only the rows that are later than in the base vector, a separate record. With hundreds of locations the
 	// whole vector would be most of a group's writes.
 	Partial bool
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// accessTokenMembers describes an access token for drivers of the AQL family. The fingerprint helps people tell tokens apart.
+// accessTokenMembers describes an access token as the drivers of other databases with the query language AQL expect it.
+// The fingerprint helps people tell tokens apart.
 func accessTokenMembers(t *api.AccessToken) []value.Member {
 	return []value.Member{member("id", value.Int(t.Number)), str("name", t.Label), member("valid_until", value.Int(t.Until)),
 		member("created_at", value.Int(t.CreatedAt/1000)), str("fingerprint", "v1."+t.Tenant+"."+t.ID+"..."), member("active", value.Bool(t.Active))}

@@ -31,7 +31,7 @@ func (q *request) assignment(body value.Value) (api.Assignment, error) {
 }
 
 // assigned returns the members of a reply that confirm an assignment. Clients
-// check them, because earlier versions ignore roles.
+// check them, because earlier servers ignore roles. "unlimited" means that the request named no roles.
 func assigned(body value.Value) []value.Member {
 	roles, _ := body.Get("roles")
 	out := []value.Member{member("unlimited", value.Bool(roles.IsNull()))}

@@ -12,7 +12,7 @@ import (
 
 // Describe implements api.Codec.
 func (q *request) Describe(e *api.AuditEntry) {
-	e.Address, e.Fabric = q.address(), cmp.Or(q.path.fabric, e.Fabric) // the envelope is empty if ReadHeader failed or did not run
+	e.Address, e.Fabric = q.address(), cmp.Or(q.path.fabric, e.Fabric) // e.Fabric is empty if ReadHeader failed or did not run
 	if e.User == "" {
 		e.Tenant, e.User = q.signing.tenant, q.signing.user
 	}
@@ -22,7 +22,7 @@ func (q *request) Describe(e *api.AuditEntry) {
 }
 
 // namesDefinition reports whether a path parameter may appear in the audit log. The log reaches locations that do not hold the fabric, so it
-// must not contain document keys, rooms or subscriptions.
+// must not contain document keys, or the names of rooms or subscriptions.
 func namesDefinition(parameter string) bool {
 	switch parameter {
 	case "{name}", "{id}", "{user}", "{role}", "{attribute}", "{number}", "{tenant}", "{plan}", "{graph}", "{type}", "{kind}", "{thing}",

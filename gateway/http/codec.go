@@ -71,7 +71,7 @@ func (q *request) ReadHeader() error {
 	return nil
 }
 
-// readOperation reads the parts of the address and the headers whose meaning depends on the operation. The class Streams means long-lived requests.
+// readOperation reads the parts of the URL and the headers whose meaning depends on the operation. The class Streams means long-lived requests.
 func (q *request) readOperation() (err error) {
 	if err := q.readStreamPath(); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (q *request) readOperation() (err error) {
 	return err
 }
 
-// resource returns the name of the fabric, collection or query worker on which the caller needs the operation's right.
+// resource returns the name of the fabric, collection or saved query on which the caller needs the operation's right.
 func (q *request) resource() string {
 	op := q.operation
 	switch {
