@@ -41,7 +41,7 @@ func requests(class operation.Class) func(now, before *api.UsageCounters) float6
 type usage struct {
 	node   *Node
 	mu     sync.Mutex
-	before map[string]api.UsageCounters // guarded by mu
+	before map[string]api.UsageCounters // by tenant, the counters at the last call of take; guarded by mu
 }
 
 func usageFigures() (list []figures.Figure) {
@@ -114,7 +114,7 @@ func (u *usage) sentToday(tenant string, now int64) (sum int64) {
 
 // read returns the history of a tenant's usage.
 func (u *usage) read(tenant, span string) (api.History, error) {
-	for _, s := range figures.Spans[1:] {
+	for _, s := range figures.Spans[1:] { // hour, day and month
 		if s.Name != span {
 			continue
 		}

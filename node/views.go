@@ -36,7 +36,7 @@ func (w *web) growthCheck(tenant string) func() error {
 // upkeepMemory limits the memory of one step that updates a materialized query, in bytes.
 const upkeepMemory = 128 << 20
 
-// viewsOf finds the materialized queries of a fabric.
+// viewsOf returns a function that finds the materialized queries (views) of a fabric.
 func viewsOf(n *Node) func(tenant, name string) (*matview.Views, error) {
 	return func(tenant, name string) (*matview.Views, error) {
 		h, err := n.find(tenant, name)

@@ -3,7 +3,7 @@ package query
 import "github.com/selvedge-db/selvedge/query/exec"
 
 // recycle keeps the statistics of a finished run and hands the run to a later query. It is called before Start returns, so
-// only the listing of running queries and Kill can reach the run at the same time, and they go through withRun.
+// the only concurrent users of the run are Kill and the listing of running queries. Both go through withRun.
 func (x *Execution) recycle(run *exec.Run) {
 	if x.r.Options.Profile != 0 || x.r.Part != nil || len(run.Warnings()) > 0 {
 		return

@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Part makes a request run one part of a query over regions; see package distribute. Its plan is not cached.
+// Part makes a request run one part of a query over regions, the child fabrics whose rows only some locations may store. Package distribute
+// cuts such a query into regional parts and a final part that combines their rows. The plan of a part is not cached.
 type Part struct {
-	Checked *check.Checked // takes the place of the text
-	NowMs   int64          // of DATE_NOW, which is the same in all parts
+	Checked *check.Checked // replaces Request.Text
+	NowMs   int64          // the result of DATE_NOW, which is the same in all parts
 	// Remote is set for the final part. Query listings do not show its text, because it may run outside the regions.
 	Remote Remote
 }
@@ -44,7 +45,7 @@ func (r *Request) Check(ctx context.Context, in rows.Reader) (*check.Checked, er
 	return checked, fault(r.Text, err)
 }
 
-// checked returns a copy that the planner may change. The final part reads no placed collection itself.
+// checked returns a copy that the planner may change. The final part itself reads no collection whose rows are placed in regions.
 func (p *Part) checked() *check.Checked {
 	c := *p.Checked
 	if p.Remote != nil {

@@ -25,7 +25,7 @@ type beats struct {
 	busyUntil    int64
 	fullVectorAt int64 // when the full vector was last sent
 	urgent       bool  // claims must be forwarded immediately
-	confirm      bool  // the peer awaits confirmation of its follow list
+	confirm      bool  // the peer awaits confirmation of its follow list: the logs that it wants forwarded (follow.go)
 }
 
 // nextBeat returns when the next beat to a ready peer is due.
@@ -51,7 +51,7 @@ func recordBatchSent(m *Machine, p *peer) {
 		return
 	}
 	if now >= b.busyUntil {
-		m.beatsAt = 0
+		m.beatsAt = 0 // recompute when beats are due
 	}
 	b.batches, b.countAt, b.busyUntil = 0, now, now+steadyWindow
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// In a fabric with planned links (a sparse one), members do not broadcast their vectors. Once a second each
-// member makes a claim, a summary of its progress that travels down the tree of its log.
+// In a fabric that is too large for a full mesh (a sparse one), each log is relayed along a tree, and members do not broadcast their vectors.
+// Once a second each member makes a claim, a summary of its progress that travels down the tree of its log.
 // Relays forward claims unchanged and never merge them: a location that spoke for others
 // would have to prove that the receiver holds all of their logs, not only its own.
 
@@ -54,8 +54,7 @@ func completeThrough(m *Machine, o *origin) clock.Time {
 	return t
 }
 
-// summary returns a time up to which all logs are applied here, except for the listed ones
-// that lag far behind.
+// summary returns the floor, a time up to which all logs are applied here. Logs that lag far behind are exempt, and listed with their own times.
 func summary(m *Machine) (floor clock.Time, lags []clock.Row) {
 	rows := m.claims.rows[:0]
 	for _, o := range m.origins {
@@ -145,7 +144,7 @@ func leadsTo(m *Machine, log clock.Origin, p *peer, to clock.Origin) bool {
 	return p.origin == to || plan == nil || !plan.Has(to) || !plan.Has(log) || plan.Through(log, to, p.origin)
 }
 
-// claimsFor returns the unsent claims of the authors whose logs a peer follows here.
+// claimsFor returns the unsent claims of the authors whose logs this location forwards to a peer.
 func claimsFor(m *Machine, p *peer) []Claim {
 	due := m.claims.due[:0]
 	for i := range p.out.feeds {
@@ -257,7 +256,7 @@ func (c *claim) least() clock.Time {
 	return t
 }
 
-// lowerToFloors lowers a candidate stable vector to the floors that members have claimed.
+// lowerToFloors lowers a candidate for the stable vector (what all members have) to the floors that members have claimed.
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 	floor, least := clock.MaxTime, clock.MaxTime
 	for _, o := range m.origins {

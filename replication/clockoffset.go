@@ -1,13 +1,14 @@
 package replication
 
-// A message carries the wall clock of its sender. If it has waited on an overloaded machine, that clock seems to be behind, and this
+// A message carries the wall clock of its sender. If the message was delayed on an overloaded machine, that clock seems to be behind, and this
 // location would take its own clock to be ahead and refuse writes. So a message that may be late corrects the offset only by the
 // amount that its delay cannot explain.
 
-// lateAfter is the delay, in milliseconds, from which a message is no measurement of the sender's clock.
+// lateAfter is the delay, in milliseconds, beyond which a message is too old to measure the sender's clock.
 const lateAfter = 1000
 
-// measure takes the round trip and the clock offset from a heartbeat.
+// measure takes the round trip and the clock offset from a heartbeat. mono and wall are the peer's clocks. echo is when this location
+// sent the last heartbeat that the peer has received, or negative, and held is how long the peer waited before it replied.
 func (p *peer) measure(now Instant, mono, wall, echo, held int64) {
 	h := &p.heard
 	h.mono, h.at = mono, now.Mono
@@ -33,7 +34,7 @@ func (p *peer) measure(now Instant, mono, wall, echo, held int64) {
 }
 
 // estimateOffset takes the clock offset from a message without a round trip. A reply to a hello is no older than the session. Any
-// other message may be arbitrarily old, so the reply must confirm a clock that seems to be behind.
+// other message may be arbitrarily old: if its clock seems to be behind, the offset stays unchanged until a reply confirms that.
 func (p *peer) estimateOffset(now Instant, wall int64, isReply bool) {
 	h := &p.heard
 	apparent, maxDelay := wall-now.Wall, now.Mono-p.opened

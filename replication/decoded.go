@@ -8,7 +8,7 @@ import (
 )
 
 // DecodeCache caches the dependencies of recent entries for all locations that share a process. Every
-// location receives every entry, and would otherwise decode and keep a row per member. The
+// location receives every entry, and would otherwise decode and keep its own copy of the vector. The
 // zero value is ready, and safe for concurrent use.
 type DecodeCache struct {
 	mu             sync.Mutex

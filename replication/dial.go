@@ -20,7 +20,7 @@ type dialState struct {
 	at         int64    // when extraLinks last grew
 }
 
-// dial emits the set of wanted links when it changes. The set has the planned links and,
+// dial emits the set of wanted links when it changes. The set has the links that package plan assigns to this location and,
 // while too few of them are alive, the nearest other members.
 func dial(m *Machine) {
 	d, p := &m.routes.dialState, m.routes.plan

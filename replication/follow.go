@@ -11,6 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
+// In a fabric that is too large for a full mesh, a plan (package plan) links each member to a few neighbours and relays each log along a tree.
+// To follow a log at a neighbour is to ask that neighbour to forward it, which makes the neighbour a feeder.
+
 // Intervals of planned links, in milliseconds.
 const (
 	replanInterval   = 10000 // between plans, when members change
@@ -20,8 +23,7 @@ const (
 	maxMissedBeats   = 3     // missed beats before a neighbour counts as silent
 )
 
-// maxFeeders bounds the feeders of one log. To follow a log at a neighbour is to ask that neighbour to forward it, which makes the
-// neighbour a feeder.
+// maxFeeders bounds the feeders of one log.
 const maxFeeders = 3
 
 // routes is the routing state of this location in a fabric that is too large for a full mesh.
@@ -37,7 +39,7 @@ type routes struct {
 	alive           []neighbour // as of the last liveness check
 	heardAgain      bool        // a silent neighbour has spoken since that check
 	aliveAt         int64       // time of that check
-	claimsCheckedAt int64       // time of the last check for missing claims
+	claimsCheckedAt int64       // time of the last check for missing progress reports; see seekClaims
 	wake            int64       // the latest wakeup that the machine requested
 	dialState
 }
@@ -261,7 +263,7 @@ func onFeederEntries(m *Machine, o *origin, p *peer, last clock.Time) {
 		return
 	}
 	if p.out.feed(o.id) != nil {
-		return // the entries may be an echo, since both follow the log at each other
+		return // the entries may be an echo, since this location also forwards the log to p
 	}
 	for _, f := range o.feeders {
 		if f.peer != p {
@@ -280,7 +282,7 @@ func sendFollows(m *Machine, p *peer) {
 		return
 	}
 	if f.confirmed > f.version {
-		f.version = f.confirmed + 1 // the neighbour has a list of an earlier machine
+		f.version = f.confirmed + 1 // the neighbour has a list from an earlier Machine of this location
 	}
 	f.sent, f.at = f.version, m.now.Mono
 	msg := Follow{Version: f.version, Logs: make([]Followed, 0, len(f.logs))}
@@ -341,7 +343,7 @@ func resume(m *Machine, p *peer, peerVector clock.Vector, newIncarnation bool) {
 	for i := range p.out.feeds {
 		f := &p.out.feeds[i]
 		f.stuck = false
-		if at := peerVector.At(f.log); at != 0 { // closed logs have no row
+		if at := peerVector.At(f.log); at != 0 { // vectors omit the logs of former members
 			f.at = at
 		}
 	}

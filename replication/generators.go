@@ -10,11 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// With planned links, new entries name their generators instead of all their dependencies
+// In a fabric that is too large for a full mesh, new entries name their generators instead of all their dependencies
 // (see codec.CompactBatch). Generators are the few entries whose dependencies imply the rest. The author of a log produces that
 // form and relays forward it unchanged. Entries read from disk, for backlogs and pulls, are sent in full. A receiver expands an
 // entry once it has applied the generators, from memory or else from its logs. If that fails, or needs the logs too often, it
-// pulls the entry.
+// requests (pulls) the entry in full.
 
 const (
 	generatorWindow   = 3000 // milliseconds for which entries are likely to be named as generators
@@ -47,8 +47,8 @@ func (r *recentDeps) at(t clock.Time) (codec.Past, bool) {
 	return r.runs[i].past, true
 }
 
-// remember records the dependencies of the next entry of a log. Above half of InboxBytes it
-// evicts more than it adds.
+// remember records the dependencies of the next entry of a log. While the cache exceeds half of Config.InboxBytes,
+// each new run evicts up to two old ones.
 func remember(m *Machine, o *origin, e *codec.Entry) {
 	r := &o.recent
 	if e.Prev != r.upTo && len(r.runs) > 0 {
@@ -78,7 +78,7 @@ func forgetRuns(m *Machine, r *recentDeps, n int) {
 	r.runs = r.runs[n:]
 }
 
-// forgetDeps evicts the dependencies of entries that precede a stable entry, because no
+// forgetDeps evicts the dependencies of entries that precede a stable entry (one that all members have), because no
 // future entry names them. If a member holds back stability and memory runs short, it evicts
 // by age as well.
 func forgetDeps(m *Machine) {
@@ -125,7 +125,7 @@ func lookupDeps(m *Machine, entry clock.Row) (clock.Vector, bool) {
 func usesGenerators(m *Machine) bool { return sparse(m) && !m.cfg.OneProcess }
 
 // readsGenerators reports whether a peer accepts compact entries. A peer that has never sent
-// a follow list assumes a full mesh.
+// a Follow message assumes a full mesh.
 func readsGenerators(m *Machine, p *peer) bool {
 	return usesGenerators(m) && p.feature >= feature.Generators && p.out.version != 0
 }

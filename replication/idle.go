@@ -12,8 +12,8 @@ import (
 // Intervals in milliseconds.
 const (
 	idleReportInterval = 5000
-	idleReportDelay    = 1500    // after the moment at which idle fabrics renew their clock's ceiling; the vouched time has reached it by then
-	freshnessWindow    = 600_000 // for which a read with bounded staleness keeps the heartbeats going, so that the next one need not ask
+	idleReportDelay    = 1500    // from the periodic renewal (fabric's upkeepLoop) to the report, so that the report has the new vouched time
+	freshnessWindow    = 600_000 // how long heartbeats continue after a read with bounded staleness, to save the next read a round trip
 )
 
 // MaxIdleAgeMs is how old the copy of a healthy member's log can be in an idle fabric. A report proves freshness only as of the
@@ -24,7 +24,7 @@ const MaxIdleAgeMs = 2*idleReportInterval + deafAfter
 type suspension struct {
 	wanted         bool  // this location expects nothing from the peer, and has nothing for it
 	sent, received bool  // Heartbeat.Idle of the last heartbeat in each direction
-	graceUntil     int64 // until then the peer may still rely on the last flag that was set
+	graceUntil     int64 // the time until which the peer may still act on the last Idle flag sent to it
 }
 
 // considerSuspension decides whether this location wants to suspend heartbeats with the peer. own is its vector.
@@ -62,7 +62,7 @@ func allSuspended(peers []*peer) (linked bool) {
 	return linked
 }
 
-// nextIdleReport returns the same moments for all fabrics of a location, so that their reports share packets and wakeups.
+// nextIdleReport returns when the report after last is due. All fabrics of a location get the same times, and so share packets and wakeups.
 func nextIdleReport(last int64) int64 {
 	return last + idleReportInterval - (last+idleReportInterval-idleReportDelay)%idleReportInterval
 }

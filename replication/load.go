@@ -20,8 +20,8 @@ const (
 
 // load tracks the recent rate of applied entries.
 type load struct {
-	since   time.Duration // monotonic
-	before  uint64        // entries applied until then
+	since   time.Duration // monotonic start of the current one-second window
+	before  uint64        // entries applied before that window
 	applied uint64        // entries applied at the last call of pause
 	heavy   bool          // the previous second reached loadThreshold
 }

@@ -6,11 +6,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Intervals of marks and leaf changes in a fabric with planned links, in milliseconds. A mark is a log entry by which a member
+// Intervals of marks and leaf changes in a fabric without a full mesh, in milliseconds. A mark is a log entry by which a member
 // confirms evictions. A leaf is a member that does not relay logs.
 const (
 	markInterval = 1000  // between marks of one member
-	markWait     = 5000  // before a report replaces a missing mark
+	markWait     = 5000  // before an eviction report, sent as a message, replaces a missing mark
 	leafAfter    = 30000 // of silence before a member stops being a relay
 	leafInterval = 1000  // between such decisions of the anchor, the member that decides on membership
 )
@@ -30,7 +30,7 @@ func routesKnown(m *Machine) bool {
 
 // markEnds commits a mark once this location has acted on all known evictions, and the
 // entries that it received from the evicted members are durable. The mark's dependencies
-// serve as this location's report, because the anchor applies it only after them. markEnds
+// tell the anchor how much of their logs this location has, because the anchor applies the mark only after those entries. markEnds
 // returns true if the mark is overdue, as on a location that commits nothing because its
 // clock is not trusted.
 func markEnds(m *Machine) (overdue bool) {
@@ -51,8 +51,8 @@ func markEnds(m *Machine) (overdue bool) {
 	return m.now.Mono-k.since >= markWait
 }
 
-// placeLeaves lets the anchor stop routing logs through silent members, at most a quarter of
-// all. This affects only latency.
+// placeLeaves lets the anchor stop routing logs through silent members, by making them leaves.
+// At most a quarter of all members become leaves. This affects only latency.
 func placeLeaves(m *Machine) {
 	at := &m.evict.marks.leafAt
 	if !sparse(m) || m.progress.Members.Anchor() != m.cfg.Self || m.joining() || m.sink.active || *at != 0 && m.now.Mono-*at < leafInterval {

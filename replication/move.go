@@ -38,7 +38,7 @@ func (c *Config) monoOffset() int64 { return int64(c.Generation) * monoRange }
 func (c *Config) momentOffset() int64 { return c.monoOffset() + int64(uint32(c.Start)) }
 
 // mayInheritTrees reports whether peers may hold follow lists of a predecessor, although the fabric has shrunk to a full mesh.
-// A list can only be replaced, so the successor must keep sending lists.
+// Such a list names the logs that a peer forwards here (follow.go). It can only be replaced, so the successor must keep sending lists.
 func (c *Config) mayInheritTrees(members member.Table) bool {
 	return c.isSuccessor() && len(members.Members()) > c.Plans.Mesh()
 }
@@ -67,13 +67,13 @@ func (h *hellos) nextCount(floor uint32) uint32 {
 	return h.given
 }
 
-// requestRewind makes a peer in a full mesh resend its log from the durable vector here, with an empty window. The predecessor
+// requestRewind makes a peer in a full mesh resend its log from the durable vector here, with an empty flow-control window. The predecessor
 // may have stored a full window without giving credit, and a pull rewinds only a stream that is ahead of the receiver. With
 // trees, the successor's follow list has this effect.
 func (p *peer) requestRewind() { p.in.rewindDue, p.eager.answer = true, true }
 
-// rewindPrelude returns the heartbeat that precedes h if a rewind is due. Peers of all versions rewind when a location has
-// finished joining.
+// rewindPrelude returns the heartbeat that precedes h if a rewind is due. It pretends that this location is joining,
+// because peers of all versions rewind when a location has finished joining.
 func rewindPrelude(h Heartbeat) Heartbeat {
 	h.Mono, h.Joining, h.Ask = h.Mono-1, true, false
 	return h

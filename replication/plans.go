@@ -15,7 +15,7 @@ import (
 // planCacheSize is more than one because locations learn of new members at different times.
 const planCacheSize = 8
 
-// Plans computes plans and caches the most recent ones. The locations and fabrics of a
+// Plans computes plans (the links and relay trees of a fabric) and caches the most recent ones. The locations and fabrics of a
 // process share it. It is safe for concurrent use.
 type Plans struct {
 	shape plan.Shape

@@ -12,7 +12,7 @@ import (
 const (
 	connectTimeout = 3000                  // after the start, for the first stream to a member
 	relayedWithin  = passAgain + deafAfter // between two relayed claims (progress summaries) of a member
-	claimTimeout   = 2 * claimIdleInterval // between two claims of a member, with planned links
+	claimTimeout   = 2 * claimIdleInterval // between two claims of a member, in a fabric without a full mesh
 )
 
 // unheardMembers holds the members that a peer does not hear directly, as its heartbeats list them in the field Deaf.

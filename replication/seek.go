@@ -7,9 +7,9 @@ import (
 )
 
 // Locations that have lost their planned feeders (the neighbours that forward a log to them) may request the log from each other.
-// Missing entries reveal such a loop, but an idle log has none: only its author's claims (progress summaries) stop, and stability
-// with them. A location that gets no claims of a member therefore tries its other neighbours, one at a time. If the member is
-// down, this costs each location one round of its neighbours and then an occasional attempt.
+// Missing entries reveal such a loop, but an idle log has no new entries. The only sign is that its author's claims (progress summaries)
+// stop, which stalls the stable point. A location that gets no claims of a member therefore tries its other neighbours, one at a time.
+// If the member is down, this costs each location one round of its neighbours and then an occasional attempt.
 
 // Intervals of the feeder search, in milliseconds.
 const (

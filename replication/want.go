@@ -50,7 +50,7 @@ const (
 type wants struct {
 	list  []pendingWant
 	dirty bool // an event may have satisfied one
-	// freshUntil is how long heartbeats go on after the last want that limited the age of the local copy.
+	// freshUntil is the time before which an idle fabric must not suspend its heartbeats. Each want with bounded staleness extends it.
 	freshUntil int64
 }
 
@@ -58,7 +58,7 @@ type pendingWant struct {
 	id    uint64
 	after int64        // for Want.Now: only answers to heartbeats from this time on count
 	whole clock.Vector // for Want.Whole: what the members had; nil until all have answered
-	upTo  clock.Time   // the same for members that claim a time instead of a vector
+	upTo  clock.Time   // the same for members that report a time instead of a vector
 	Want
 }
 
@@ -278,7 +278,7 @@ type eagerState struct {
 	asking bool  // the next heartbeat requests an answer
 	from   int64 // earliest time of a request whose answer counts
 	answer bool  // the peer has asked and has no answer yet
-	until  int64 // until then the peer gets changes immediately
+	until  int64 // the time until which the peer gets changes immediately
 }
 
 // asked records that a peer wants an immediate answer.

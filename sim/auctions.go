@@ -69,7 +69,7 @@ func (s *site) sealLot(key string) {
 	}})
 }
 
-// checkLots checks every result that the location reports as final against the ledger.
+// checkLots checks every result that the location reports as final against the ledger, the simulator's record of all commits.
 func (s *site) checkLots() {
 	if !s.serves() {
 		return
@@ -96,7 +96,8 @@ func (s *site) checkLots() {
 	}
 }
 
-// lastBids is a mutant that keeps only the last candidate of each location, as a plain maximum does.
+// lastBids injects a bug (see Mutant): a stored lot keeps only the last bid of each location, as a plain maximum does.
+// key[5], the byte after the fabric's prefix, is the kind of record.
 func lastBids(key, record []byte) ([]byte, bool) {
 	if len(key) <= 5 || key[5] != layout.Documents || codec.RecordQuiet(record) {
 		return record, true

@@ -110,7 +110,7 @@ func (k *cellWriter) step(table *state.Table, coll *fabric.Collection, p storedP
 	})
 }
 
-// checkFinal checks all tables at the end of a run, and that their cells have left the log.
+// checkFinal checks all tables at the end of a run, and that their cells have been stripped from the log entries.
 func (k *cellWriter) checkFinal() {
 	if !k.s.serves() || k.s.state.dead {
 		return
@@ -128,7 +128,7 @@ func (k *cellWriter) checkFinal() {
 	}
 }
 
-// unlogCells is a mutant that leaves cells out of a log entry. The committing location still stores them.
+// unlogCells is a Mutant that leaves cells out of a log entry. The committing location still stores them.
 func unlogCells(p *fabric.Prepared) {
 	if changes, err := codec.DecodeChanges(p.Body); err == nil && len(p.Writers) > 0 {
 		p.Body = codec.AppendChanges(nil, slices.DeleteFunc(changes, func(c codec.Change) bool { return c.Kind == codec.Cells }))

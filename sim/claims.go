@@ -49,8 +49,8 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 	return b
 }
 
-// trustClaims is a mutant that treats as stable everything that all members claim to have, without waiting for their
-// logs to reach the claims.
+// trustClaims is a mutant that treats as stable everything that all members claim to have. Correct code counts a claim only
+// after it has applied the author's own log up to Claim.End.
 func (w *world) trustClaims(s *site, claims []replication.Claim) {
 	if s.state.needsSnapshot {
 		return

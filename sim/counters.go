@@ -16,6 +16,7 @@ import (
 )
 
 // In this workload, a shop sells from the same few stocks at every location. No stock may fall below 0.
+// Each location holds a share of a stock in escrow (its "rights"), which it may sell without asking the others.
 
 const (
 	shopName   = "shop"
@@ -122,7 +123,7 @@ func (s *site) checkShop(v *fabric.View) {
 	}
 }
 
-// tamperRights applies the mutants that mishandle a transfer of escrow.
+// tamperRights applies the injected bugs that mishandle a transfer of escrow: the giver keeps it, or the receiver gets it early.
 func (w *world) tamperRights(s *site, p *fabric.Prepared) {
 	if w.mutant != "kept-rights" && w.mutant != "early-rights" {
 		return

@@ -21,7 +21,7 @@ type follower struct {
 	stays   bool // it moves only when its location is gone
 	token   string
 	docs    map[string]string // served text by id
-	visited map[string]bool   // incarnations that it has read from
+	visited map[string]bool   // the incarnations (a location from its join to its removal) that it has read from
 	log     []string          // the changes received, if tracing is on
 }
 
@@ -42,7 +42,7 @@ func (f *follower) act() {
 	if list := f.w.serving(); len(list) > 0 && (!f.site.serves() || !f.stays && f.rng.chance(15)) {
 		f.site = pick(&f.rng, list)
 	}
-	if slices.ContainsFunc(f.w.gone, func(book string) bool { return f.visited[book] }) {
+	if slices.ContainsFunc(f.w.gone, func(incarnation string) bool { return f.visited[incarnation] }) {
 		f.restart() // an abandoned incarnation may have reported writes that no other location has
 	}
 	if f.site.serves() {
@@ -69,7 +69,7 @@ func (f *follower) read() {
 		}
 	}
 	switch codeOf(err) {
-	case "":
+	case "": // no error of the fabric: the cancelled context has ended the loop
 	case fabric.HistoryGone:
 		f.w.count.FeedsGone++
 		f.restart()

@@ -8,10 +8,10 @@ import (
 )
 
 // smallInboxBytes is an inbox size that leaves a location little room to cache the dependencies of generators.
-// The generators of a log entry are the few entries whose dependencies imply all its others.
+// The generators of a log entry are the few entries whose dependencies imply the rest of its dependencies.
 const smallInboxBytes = 1000
 
-// tamperGenerators is a mutant that names only the newest entry as a generator, as if it depended on all earlier ones.
+// tamperGenerators is a Mutant that names only the newest entry as a generator, as if it depended on all earlier ones.
 func (w *world) tamperGenerators(s *site, origin clock.Origin, after clock.Time, batch []byte) []byte {
 	if w.mutant != "pruned-by-stamp" || origin != s.self {
 		return batch

@@ -54,12 +54,13 @@ type consumerGroup struct {
 	published int
 }
 
-// consumerPartition is a partition that package consumer handles. Run is a coroutine, which resumes when a commit is durable or messages may have arrived.
+// consumerPartition is a partition that package consumer handles. Its loop (runner.Run) is a coroutine here,
+// which resumes when a commit is durable or messages may have arrived.
 type consumerPartition struct {
 	storedPartition
 	k       *consumerGroup
-	start   *partition.Tracker
-	tracker *partition.Tracker
+	start   *partition.Tracker // as of begin; selects the messages to deliver
+	tracker *partition.Tracker // as of the last commit
 	machine *subscription.Machine
 	held    map[subscription.ID]task // the messages that machine holds
 	next    func() (struct{}, bool)
@@ -67,7 +68,7 @@ type consumerPartition struct {
 	pause   func(struct{}) bool
 	running bool // Run is executing
 	busy    bool // it waits for a commit
-	results int
+	results int  // counts the keys that result has made
 }
 
 // task is a message for package consumer.
@@ -75,7 +76,7 @@ type task struct {
 	id      subscription.ID
 	name    string // the same at all locations
 	payload string
-	failed  int
+	failed  int // earlier failed attempts
 }
 
 func (t *task) poison() bool { return strings.HasSuffix(t.payload, "!") }
@@ -184,7 +185,7 @@ func (k *consumerGroup) begin(v *fabric.View, coll *fabric.Collection, stored st
 	return p
 }
 
-// run resumes package consumer until it has to wait. When it ends, another location may have the partition.
+// run resumes the coroutine until it has to wait. If the coroutine ends, run forgets the partition, which may now have another owner.
 func (p *consumerPartition) run() {
 	p.running = true
 	_, running := p.next()
@@ -282,7 +283,7 @@ func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 	return p.acknowledge(t, list)
 }
 
-// failAll is a mutant that counts a failed attempt for every message in a batch with a poison message.
+// failAll is a Mutant that counts a failed attempt for every message in a batch with a poison message.
 func (p *consumerPartition) failAll(ctx context.Context, list []task) error {
 	for i := range list {
 		if err := p.Failed(ctx, list[i], errPoison); err != nil {
@@ -292,13 +293,13 @@ func (p *consumerPartition) failAll(ctx context.Context, list []task) error {
 	return nil
 }
 
-// result is the key of the result of a message; no two attempts have the same.
+// result returns the key of the document that records the outcome of a message. Each attempt gets a different key.
 func (p *consumerPartition) result(m *task, kind string) string {
 	p.results++
 	return fmt.Sprint(m.name, ":", kind, ":", m.payload, ":", p.k.s.name, ":", p.k.s.life, ":", p.term, ":", p.results)
 }
 
-// Failed implements consumer.Steps. After the last attempt the message is a fault.
+// Failed implements consumer.Steps. After the last attempt the message becomes a dead letter.
 func (p *consumerPartition) Failed(_ context.Context, m task, cause error) error {
 	if !errors.Is(cause, errPoison) {
 		return cause
@@ -377,7 +378,8 @@ type sentRequest struct {
 	origin clock.Origin
 }
 
-// checkResults checks the results of the messages.
+// checkResults checks that no message was handled twice. At the end of a run, published lists all messages: then each must have
+// a result, and the sent requests must match the results.
 func (k *consumerGroup) checkResults(v *fabric.View, published []string) {
 	if k.stream != tasksName {
 		return

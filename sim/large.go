@@ -7,7 +7,7 @@ import (
 )
 
 // Every location applies every commit, and every subscriber polls a partition for each location. A run with many locations therefore has
-// consumers and pipelines (workers) at only a few. It also forces a transfer of escrow, which its few random trades would not cause.
+// consumers and pipelines (workers) at only a few. It also forces a transfer of escrow (counters.go), which its few random trades would not cause.
 
 const (
 	maxSmallPlanet = 32 // locations
@@ -15,7 +15,7 @@ const (
 	largeSlowdown  = 4  // factor on the pauses of workers
 )
 
-// Large reports whether the run has so many locations that only a few of them run the workers of Global.
+// Large reports whether the run has so many locations that only a few of them run the workers of Config.Global.
 func (c Config) Large() bool { return c.Locations > maxSmallPlanet }
 
 func (c Config) runsWorkers(s *site) bool {

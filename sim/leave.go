@@ -10,6 +10,7 @@ import (
 )
 
 // leaveOne makes a location leave gracefully, usually after it has been cut off for a while.
+// With the fault "anchor", it may choose the anchor, the member that decides on membership.
 func (w *world) leaveOne(rng *random) {
 	s := w.victim(rng)
 	if anchor := w.anchor(); slices.Contains(w.cfg.faults(), "anchor") && anchor.serves() && rng.chance(30) {
@@ -32,7 +33,7 @@ const leaveTime = 10_000_000
 
 // leave makes a location leave gracefully. If it is evicted first, another one leaves.
 func (s *site) leave(rng *random) {
-	w, self, tried, counted := s.w, s.self, 0, false
+	w, self, triedInLife, counted := s.w, s.self, 0, false
 	w.event("leave", s.index, uint64(self), 0)
 	w.member.leaves = s
 	var retry func()
@@ -47,13 +48,13 @@ func (s *site) leave(rng *random) {
 			return
 		}
 		w.after(1_000_000, retry)
-		if !s.up || s.state.needsSnapshot || tried == s.life {
+		if !s.up || s.state.needsSnapshot || triedInLife == s.life {
 			return
 		}
-		tried = s.life
+		triedInLife = s.life
 		l := cluster.Leave{Fabric: fabricView{s}, Location: s.name, Cancelled: func() bool { return false }}
 		s.runWithin(w.now+leaveTime, l.Next, func(_ []byte, err error) {
-			if tried = 0; err == nil {
+			if triedInLife = 0; err == nil {
 				counted = true
 				w.count.Leaves++
 			}

@@ -14,11 +14,11 @@ type pendingWants struct {
 type pendingWant struct {
 	replication.Want
 	at   int64  // in microseconds
-	then func() // continues a read at the level strong; nil for requests that the ledger checks
+	then func() // continues a linearizable (strong) read; nil for requests that wantMet checks itself
 }
 
-// planLevels schedules requests that depend on other locations: reads with bounded staleness, stable reads, and writes that
-// need several copies.
+// planLevels schedules requests whose consistency level depends on other locations: reads with bounded staleness, reads of what
+// all locations have (stable reads), and writes that need several copies.
 func (w *world) planLevels() {
 	rng := w.rng.split()
 	var tick func()
@@ -72,7 +72,7 @@ func (s *site) waitFor(want replication.Want, then func()) {
 	})
 }
 
-// wantMet checks a want that replication reports as met against the ledger.
+// wantMet handles a want that replication reports as met. The ledger, the simulator's record of all commits, must agree.
 func (s *site) wantMet(id uint64) {
 	want, found := s.pending.wants[id]
 	if !found {
@@ -96,7 +96,7 @@ func (s *site) wantMet(id uint64) {
 	}
 }
 
-// tamperWant applies the mutants that wait for less than the client asked for.
+// tamperWant applies the injected bugs (mutants) that wait for less than the client asked for.
 func (w *world) tamperWant(s *site, want replication.Want) replication.Want {
 	switch {
 	case w.mutant == "copy-too-few" && want.Copies > 1:

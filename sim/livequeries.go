@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// liveQueries are queries at one location that run again only when the matcher reports a relevant change. The results of all others must
-// still be current.
+// liveQueries are queries at one location that run again only when the matcher reports a relevant change. Without such a report,
+// a query's last result must still be current.
 type liveQueries struct {
 	w          *world
 	rng        random
@@ -21,19 +21,19 @@ type liveQueries struct {
 	matcher    *live.Matcher[int]
 	conditions []live.Condition // by query
 	results    []string         // by query
-	due        map[int]bool
-	differs    map[int]int64 // by query: since when its result has been stale without a notification
+	due        map[int]bool     // the queries that must run again
+	differs    map[int]int64    // by query: since when its result has been stale without a notification
 }
 
 const (
 	liveCollection = "docs"
-	liveValues     = 20 // of the field a, each with a query of its own
-	liveSilence    = 5_000_000
+	liveValues     = 20        // of the field a, each with a query of its own
+	liveSilence    = 5_000_000 // microseconds for which a result may be stale without a notification
 )
 
 // planLiveQueries opens live queries at two locations.
 func (w *world) planLiveQueries() {
-	rng := w.rng // a copy, as for other readers
+	rng := w.rng // a copy, so that the queries do not change the other random events
 	for _, s := range w.sites[:min(2, len(w.sites))] {
 		q := &liveQueries{w: w, rng: rng.split(), site: s, matcher: live.NewMatcher[int](), conditions: liveConditions(), due: map[int]bool{}, differs: map[int]int64{}}
 		for i, c := range q.conditions {
@@ -89,9 +89,9 @@ func (q *liveQueries) act() {
 
 // open follows the changes from now on. Earlier ones are unknown, so all queries run again.
 func (q *liveQueries) open() {
-	staleSince, err := fabric.ParseToken("now")
+	now, err := fabric.ParseToken("now")
 	if err == nil {
-		q.feed, err = q.site.core.ChangesOnly(staleSince, q.matcher.Wants)
+		q.feed, err = q.site.core.ChangesOnly(now, q.matcher.Wants)
 	}
 	if err != nil {
 		q.w.fail(check.Feeds, q.site, "following from now: %v", err)

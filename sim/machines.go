@@ -16,11 +16,11 @@ import (
 // host is the machine that runs the fabric of a location. The location's disk stands for the log that its machines share: a
 // synced batch is committed, and a pending one may or may not be when its writer dies.
 type host struct {
-	start      uint64
-	generation uint32
-	monoShift  int64 // milliseconds by which the monotonic clock of replication is ahead of virtual time
-	moving     bool  // the fabric is closed, but the streams are up
-	kept       int   // pending batches that survived the last stop
+	start      uint64 // replication.Config.Start
+	generation uint32 // replication.Config.Generation
+	monoShift  int64  // milliseconds by which the monotonic clock of replication is ahead of virtual time
+	moving     bool   // the fabric is closed, but its replication connections (streams) are up
+	kept       int    // pending batches that survived the last stop
 }
 
 // open chooses the start number and generation of the next replication.Machine, and reports whether it inherits the streams.
@@ -47,8 +47,8 @@ type failovers struct {
 // Times of failovers, in microseconds.
 const (
 	failoverInterval = 2_000_000
-	commitPoll       = 1_000   // between looks for a commit to interrupt
-	commitWait       = 500_000 // until a machine dies without one
+	commitPoll       = 1_000   // between checks for a commit to interrupt
+	commitWait       = 500_000 // after which the machine is killed even if no commit is pending
 )
 
 // plan schedules the faults. It draws no random number unless they are enabled, so other runs keep their schedules.
@@ -160,7 +160,7 @@ func (f failovers) handOver(s *site, rng *random, pause int64) {
 	}
 }
 
-// failoverMutants lists the mistakes of takeovers and moves.
+// failoverMutants lists the bugs that can be injected into takeovers and moves.
 func failoverMutants() []Mutant {
 	type breaks = []check.Property
 	return []Mutant{
@@ -186,6 +186,7 @@ func (failovers) rewrite(s *site, fill func(*memory.DB, kv.Batch) error) {
 	}
 }
 
+// dropCeiling lowers the clock ceiling, the durable upper bound of the times that a location has used, to the last stored stamp.
 func dropCeiling(disk *memory.DB, batch kv.Batch) error {
 	keys := layout.NewKeys(fabricNumber)
 	head, found, err := sequencer.ReadHead(disk, keys)

@@ -11,6 +11,7 @@ import (
 
 // A member writes a mark to its log when it has acted on an eviction. Bugs in this protocol show when an evicted location keeps writing,
 // and the locations that it still reaches learn of the eviction late: others then depend on its writes.
+// The anchor, the member that decides on membership, waits for the marks before it completes the eviction.
 
 // memberView is the member table that a location's replication machine sees.
 type memberView struct {
@@ -53,14 +54,14 @@ func (s *site) knownMembers(current member.Table) member.Table {
 	if k.learnAt == 0 {
 		k.learnAt = s.w.now + evictionLag
 	}
-	// A join is never hidden: the watermark relies on the table having all joins that the vector has.
+	// A join is never hidden: the watermark (the time up to which all logs are applied) is right only if the table has every applied join.
 	if s.w.now >= k.learnAt || k.before.IsZero() || len(current.Members()) != len(k.before.Members()) {
 		k.before, k.learnAt = current, 0
 	}
 	return k.before
 }
 
-// tamperMarks applies the mutants in which the anchor assumes marks that were never written.
+// tamperMarks applies the injected bugs (mutants) in which the anchor assumes marks that were never written.
 func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	if p.Members.Anchor() != p.Self || len(p.Members.Leaving()) == 0 {
 		return p

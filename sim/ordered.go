@@ -14,8 +14,8 @@ type orderedReader struct {
 	w      *world
 	rng    random
 	site   *site
-	stays  bool
-	token  string // "" before the first place
+	stays  bool   // it never moves to another location
+	token  string // where the feed resumes; "" before the first read
 	from   string // the reader has received everything after from, up to at
 	at     string
 	number int
@@ -32,7 +32,7 @@ type orderedTransaction struct{ stamp, text string }
 
 // planOrdered starts a reader at each location and one that moves.
 func (w *world) planOrdered() {
-	rng := w.rng // a copy, as for other readers
+	rng := w.rng // a copy, so that reading does not change the other random events
 	for i := range len(w.sites) + 1 {
 		r := &orderedReader{w: w, rng: rng.split(), site: w.sites[i%len(w.sites)], stays: i < len(w.sites), number: i}
 		w.order.readers = append(w.order.readers, r)

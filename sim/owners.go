@@ -18,7 +18,7 @@ import (
 // is requested and granted by the production code (fabric.Acquisition, Promises.PrepareGrants), which this file drives.
 
 const (
-	vaultName  = "vault"  // strong documents
+	vaultName  = "vault"  // strong documents: only their current owner (home) may write them
 	peopleName = "people" // with a unique e-mail address
 )
 
@@ -206,8 +206,8 @@ func (s *site) readPeople() {
 	}
 }
 
-// tornOwners applies the mutants that lose a location's records of transferred ownership, or its index entries of
-// unique values.
+// tornOwners applies the injected bugs (mutants) that lose a location's records of transferred ownership (keys with "t:"), or its
+// index entries of unique values. It returns false to drop a record. key[5], after layout.PrefixLen bytes, is the kind of record.
 func (s *site) tornOwners(key, record []byte) ([]byte, bool) {
 	if s.w.mutant == "unlisted-values" {
 		return record, len(key) <= 5 || key[5] != layout.Indexes || !addresses().Match(key) || !s.rng.chance(30)
@@ -219,7 +219,8 @@ func (s *site) tornOwners(key, record []byte) ([]byte, bool) {
 // addresses matches the index entries of e-mail addresses.
 func addresses() *regexp.Regexp { return regexp.MustCompile(`(?s)e[0-3][^a-z]*p[0-5][^a-z]*$`) }
 
-// tamperSuccessors is a mutant that names the anchor as a location's successor before the eviction is complete.
+// tamperSuccessors is a mutant that lets the evicting member inherit what a location owns before the eviction is complete.
+// The key "h:" and an origin holds the successor of that origin.
 func (s *site) tamperSuccessors(change member.Change) {
 	if s.w.mutant != "early-heir" && s.w.mutant != "early-takeover" || change.Kind != member.Evict {
 		return

@@ -10,9 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A time series returns its times in one form but accepts many. So that every form means the
-// same instant in a query, the checker tracks series times through variables, and converts
-// the other side of each comparison to their form.
+// A time series returns its times in one form, ISO text or milliseconds, but accepts many. A query must compare instants, not forms.
+// So the checker tracks series times through variables, and converts the other side of each comparison to their form.
 //
 // A shape says where such times are in a value: fn.TimeISO or fn.TimeMs for a time, [shape]
 // for an array, {name: shape} for an object, {"0": shape} for a mixed array, and null for
@@ -248,7 +247,8 @@ func (c *checker) intoShape(o *ast.Collect) value.Value {
 	return listOf(objectOf(members))
 }
 
-// toTimeForm converts an expression to the form of the times that it is compared with.
+// toTimeForm converts an expression to the form of the times that it is compared with. op is the comparison with the time
+// on its left; it decides how a fraction of a millisecond is rounded.
 func (c *checker) toTimeForm(e ast.Expr, shape value.Value, op ast.Op) ast.Expr {
 	if shape.IsNull() || value.Equal(c.shapeOf(e), shape) {
 		return e

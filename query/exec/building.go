@@ -13,7 +13,6 @@ import (
 // isBuilding reports whether an index still lacks the entries of older documents. Geo and
 // fulltext functions scan all documents until it is built, so an upgrade that rebuilds
 // indexes changes only their speed.
-
 func isBuilding(c *rows.Collection, x *rows.Index) bool { return slices.Contains(c.Building, x) }
 
 // errBuilding returns the error of an operation that needs a complete index.

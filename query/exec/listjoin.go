@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// listTable finds the elements of an array by key. It hashes an array when it meets it for the second time in a row, and
-// survives resets, so that a subquery that runs for each outer row hashes once.
+// listTable finds the elements of an array by key. The first search of an array is a scan, and the second in a row builds a hash table.
+// The table survives resets, so that a subquery that runs for each outer row hashes once.
 type listTable struct {
 	t          *task
 	key, probe closure.Eval
@@ -21,7 +21,7 @@ type listTable struct {
 	after   []int32          // by element, the position of the next one with its key, or 0
 	matches []value.Value
 	encoded []byte
-	held    int64
+	held    int64 // bytes of the hash table that are charged to the query
 }
 
 // find returns the elements whose key equals the probe of a row, in their order. They are valid until the next call.
@@ -56,7 +56,7 @@ func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
 	return h.matches
 }
 
-// build hashes the array. The task keeps the error that ends it early.
+// build hashes the array. If an error stops the work, the task records that error.
 func (h *listTable) build() {
 	h.first, h.after = map[string]int32{}, make([]int32, len(h.items))
 	for i, item := range slices.Backward(h.items) {

@@ -14,6 +14,7 @@ import (
 const NumberWrongScope = 30152
 
 // Remote delivers the rows of the regional parts of a query: the subqueries that package distribute sends to regions.
+// A region is a child fabric for the rows that only some locations, its members, may store.
 type Remote interface {
 	// Next returns further rows of a part, and none at its end.
 	Next(ctx context.Context, part int) ([]value.Value, error)
@@ -39,6 +40,7 @@ func (s *remoteStep) open(t *task, f *frame) (source, error) {
 	return &remoteRows{s: s, t: t, drawing: drawing{below: below}}, err
 }
 
+// remoteRows emits a copy of the one input row (seed) for each row that the regions send (items).
 type remoteRows struct {
 	drawing
 	s              *remoteStep
@@ -79,6 +81,7 @@ func (r *remoteRows) reset() {
 }
 
 // checkKeyRegion refuses to follow a reference into another region, where the document would seem to be missing.
+// here is the region in which the query runs, or empty outside regions.
 func checkKeyRegion(here string, c *rows.Collection, key string) error {
 	if here == "" || c.Placement == nil {
 		return nil
@@ -107,7 +110,8 @@ func leavesRegion(here string, c *rows.Collection) error {
 		" in another region, and regions cannot be joined: return the reference, and read its target with a second query"}
 }
 
-// unknownAtMember refuses a reference that the receiving location might resolve in one of its local collections.
+// unknownAtMember is the error for an unknown collection in a query that another location has forwarded here.
+// The name may be that of a local (unreplicated) collection of that location.
 func unknownAtMember(here string) error {
 	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + here + " to a collection that is unknown there, " +
 		"or local: write its name in the query, as in DOCUMENT(cache, key), or send the query to a member"}

@@ -83,6 +83,7 @@ func returnsDocuments(p *plan.Plan) bool {
 }
 
 // reserve grows the text once for the next documents of the block, where appending would copy it many times.
+// most limits the rows and room the bytes, as in Next.
 func (r *Run) reserve(to *Text, most, room int) {
 	n, bytes := 0, 0
 	for ; n < most && r.at+n < r.block.n && (room <= 0 || len(to.JSON)+bytes < room); n++ {

@@ -2,7 +2,7 @@ package fn
 
 import "github.com/selvedge-db/selvedge/value"
 
-// These name the functions that package predicate adds as type guards to the comparisons of a row rule.
+// These name the functions that package predicate adds as type guards to the comparisons of a row rule (row-level security).
 const (
 	Comparable      = "COMPARABLE"
 	ComparableItems = "COMPARABLE_ITEMS"

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Gather names the source of the final part of a query over regions: FOR row IN GATHER(n) reads the rows of its n-th regional part.
+// Gather names the function by which a distributed query (package distribute) reads the results of the subqueries that it sent to regions:
+// FOR row IN GATHER(n) reads the rows of subquery n.
 const Gather = "GATHER"
 
 var gatherFunctions = []Function{{
@@ -41,7 +42,7 @@ type mergePhase struct{ portable }
 func (m mergePhase) Add(state value.Value) { m.mergeState(state) }
 func (m mergePhase) Merge(o Accumulator)   { m.portable.Merge(o.(mergePhase).portable) }
 
-// lookupPhase finds a phase of an aggregate. Those that need all rows, such as MEDIAN, have none.
+// lookupPhase finds a phase of an aggregate. Aggregates that need all rows, such as MEDIAN, have none.
 func lookupPhase(name string) (*Aggregate, bool) {
 	base, partial := strings.CutPrefix(name, PartialPrefix)
 	whole, ok := declared.aggregates[strings.TrimPrefix(base, MergePrefix)]
@@ -81,7 +82,7 @@ func (d *distinct) mergeState(v value.Value) {
 func (e *edge) state() value.Value       { return value.Array(e.best, value.Int(e.time)) }
 func (e *edge) mergeState(v value.Value) { e.Add(v) }
 
-// state is null without rows, false after a value that is no number, and otherwise the count and the unrounded sum.
+// state is null without rows, false after a value that is not a number, and otherwise the count and the unrounded sum.
 func (a *adder) state() value.Value {
 	switch {
 	case !a.seen:

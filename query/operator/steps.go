@@ -10,7 +10,7 @@ import (
 
 // Steps iterates over the numbers of a range.
 type Steps struct {
-	Left   uint64
+	Left   uint64 // how many numbers remain
 	at     uint64 // the next number; an int64 unless natural is set
 	stride uint64 // 1, or -1 in two's complement
 	// natural means that neither end is negative, so the numbers may exceed an int64.

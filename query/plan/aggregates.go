@@ -103,7 +103,7 @@ func (w rewriter) extremeOfSubquery(s *SubqueryNode, above []Node) bool {
 	return lookup != nil
 }
 
-// extremeLookup writes MIN or MAX over a scan and its filters as SORT and LIMIT 1. It returns nil if no index serves that.
+// extremeLookup rewrites MIN or MAX over a scan and its filters as SORT and LIMIT 1. It returns nil if no index serves that.
 func (w rewriter) extremeLookup(loop []Node, function string, arg ast.Expr) *Plan {
 	scan := loop[0].(*EnumerateCollection)
 	of, path, ok := pathOf(arg)
@@ -130,7 +130,7 @@ func (w rewriter) extremeLookup(loop []Node, function string, arg ast.Expr) *Pla
 	return p
 }
 
-// servedByIndex reports whether an index gives the order of a plan and decides all its filters but one. With other
+// servedByIndex reports whether an index gives the order of a plan and replaces all its filters other than except. With further
 // filters the search for the first row could fetch every document, which costs more than a scan.
 func (w rewriter) servedByIndex(trial *Plan, except ast.Expr) bool {
 	w.run("use-indexes", trial)

@@ -11,9 +11,9 @@ import (
 // dataflow allocates the variables of a query, and tracks variable uses and side effects through nested plans. It knows neither
 // schema, statistics nor rules.
 type dataflow struct {
-	whole        *Plan
-	inline       map[*ast.Subquery]*Plan
-	writes       bool
+	whole        *Plan                   // the outermost plan
+	inline       map[*ast.Subquery]*Plan // the plans of subqueries that remain inside expressions
+	writes       bool                    // the query modifies documents
 	nextVariable int
 	subqueries   int
 }
@@ -163,7 +163,8 @@ func (d *dataflow) gathered(list []Node, v *ast.Variable) bool {
 	})
 }
 
-// definitions maps the variables of a plan's calculations to their expressions, with earlier ones inlined. It omits long and unsteady ones.
+// definitions maps the variables of a plan's calculations to their expressions, with earlier ones inlined.
+// It omits expressions that are long or may not be moved (see steady).
 func (d *dataflow) definitions(p *Plan) map[*ast.Variable]ast.Expr {
 	out, sizes := map[*ast.Variable]ast.Expr{}, map[*ast.Variable]int{}
 	for _, n := range p.nodes {
@@ -211,8 +212,8 @@ func (d *dataflow) steady(list ...ast.Expr) bool {
 	return ok
 }
 
-// steadyNode tells whether a node may be computed more or less often, or earlier or later, without a difference other
-// than its rows: it does not write and all its expressions are steady.
+// steadyNode reports whether a node may be moved, repeated or skipped: it does not write, does not scan at random,
+// and all its expressions are steady.
 func (d *dataflow) steadyNode(n Node) bool {
 	switch n := n.(type) {
 	case *Modify, *Upsert:

@@ -24,7 +24,7 @@ func usesOthers(used varSet, v *ast.Variable) bool {
 	return len(used) > 1 || len(used) == 1 && !used[v]
 }
 
-// hashJoinLists makes a loop that searches the same array again and again find its elements by hash.
+// hashJoinLists turns repeated searches of the same array into hash lookups.
 func (w rewriter) hashJoinLists(p *Plan) bool {
 	changed := false
 	for i := 1; i < len(p.nodes); i++ {
@@ -128,7 +128,7 @@ func pushFilter(sub *Plan, row *ast.Variable, cond ast.Expr) bool {
 	return true
 }
 
-// onlyCompares reports whether a condition cannot tell apart values that DISTINCT takes for equal, such as [] and [null].
+// onlyCompares reports whether a condition has the same result for values that DISTINCT treats as equal, such as [] and [null].
 func onlyCompares(cond ast.Expr) bool {
 	x, ok := cond.(*ast.Binary)
 	return ok && cheap(x.L) && cheap(x.R) && (x.Op.Turned() != 0 || x.Op == ast.OpIn && len(uses(x.R)) == 0)

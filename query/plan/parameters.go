@@ -117,9 +117,9 @@ func (s specializer) foldParameters(p *Plan) bool {
 // specializer simplifies conditions for the bound parameters, and records what it assumes of them.
 type specializer struct {
 	bind   map[string]value.Value
-	whole  *Plan // takes the assumptions
-	mutant string
-	known  map[*ast.Variable]ast.Expr
+	whole  *Plan                      // the outermost plan, which collects the assumptions
+	mutant string                     // as in rewriter
+	known  map[*ast.Variable]ast.Expr // the expressions that define variables
 }
 
 func (s specializer) parameter(name string) (value.Value, bool) {
@@ -152,7 +152,7 @@ func (s specializer) condition(e ast.Expr) ast.Expr {
 }
 
 func (s specializer) logical(e *ast.Binary) ast.Expr {
-	decisive := e.Op == ast.OpOr
+	decisive := e.Op == ast.OpOr // the truth value that short-circuits the operator
 	left := s.condition(e.L)
 	if v, ok := literalOf(left); ok {
 		if truth(v) == decisive {

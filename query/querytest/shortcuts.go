@@ -41,7 +41,7 @@ func (s shortcuts) extremes() string {
 		"FOR w IN groups RETURN "+function+"(FOR v IN items FILTER v.s == w.s RETURN v.n)")
 }
 
-// groupSizes makes groups of which mostly the length is read.
+// groupSizes makes COLLECT ... INTO queries, most of which read only the length of each group.
 func (s shortcuts) groupSizes() string {
 	return pick(s.source, "FOR v IN items COLLECT k = v.s", "FOR v IN items COLLECT k = v.n AGGREGATE m = MAX(v.u)", "FOR v IN plain COLLECT k = v.o.x") +
 		" INTO g" + pick(s.source, "", "", " = v.n", " = {n: v.n}", " KEEP v") + pick(s.source, "", " FILTER LENGTH(g) > 1") +

@@ -92,7 +92,7 @@ func (z *Zone) Instant(local int64) int64 {
 type Rule struct {
 	Name       string // an abbreviation such as CET, or +03 if the zone has none
 	OffsetMs   int64
-	Summer     bool
+	Summer     bool  // daylight saving time
 	Begin, End int64 // Latest+1 if the period has no such bound
 }
 
