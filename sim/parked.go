@@ -20,6 +20,7 @@ import (
 
 // In this workload, all locations share a key-shared subscription with a tiny window. Some messages are delayed, a few of them beyond
 // the end of the run, and deliveries fail at random. Each message that comes due must get one result, not early, and in the order of its key.
+// Delayed and failed messages are parked: stored in a table outside the window, so that the subscription can advance.
 
 const (
 	remindersName  = "reminders" // the stream and its subscription
@@ -35,7 +36,7 @@ func parkedCollections() []fabric.CollectionSpec {
 // reminderConsumer is the consumer of one location.
 type reminderConsumer struct {
 	subscriber
-	term    string // in which the fields below were loaded; empty if they were not
+	term    string // the period of ownership of the partition for which the fields below were loaded, or empty
 	tracker *partition.Tracker
 	machine *subscription.Machine
 	lot     *parking.Lot
@@ -72,6 +73,7 @@ func (k *reminderConsumer) ReadParked(read func(*parking.View) error) error {
 	return read(view)
 }
 
+// act publishes a message or consumes some, and schedules its next call.
 func (k *reminderConsumer) act() {
 	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
 	if !k.s.serves() || k.s.timing.bad {
@@ -102,6 +104,7 @@ func (k *reminderConsumer) act() {
 	k.poll(v, coll)
 }
 
+// begin resumes from the stored checkpoint, and reports whether that succeeded.
 func (k *reminderConsumer) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) bool {
 	tracker, position, failed, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
 	if !k.ok(err) {
@@ -127,6 +130,7 @@ func (k *reminderConsumer) messages(v *fabric.View, coll *fabric.Collection, fro
 	return out
 }
 
+// fill offers the state machine the parked messages that are due, then unread ones.
 func (k *reminderConsumer) fill(v *fabric.View, coll *fabric.Collection) {
 	k.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
 	_, err := k.lot.Recall(k.s.wall())
@@ -143,7 +147,7 @@ func (k *reminderConsumer) fill(v *fabric.View, coll *fabric.Collection) {
 	}
 }
 
-// step handles what can be delivered, and commits the results with the checkpoint and the cells.
+// step handles what can be delivered, and commits the results with the checkpoint and the changes to the table of parked messages.
 func (k *reminderConsumer) step(v *fabric.View, coll *fabric.Collection) {
 	if k.fill(v, coll); k.machine.Demand() > 0 && !k.lot.Unstored() {
 		return

@@ -29,7 +29,7 @@ const (
 	saleLate        = 5000  // the age of late messages
 	saleOld         = "old" // the key of late messages
 	stepEvents      = 15    // messages in a step
-	keyedPartitions = 3     // of the pipeline that is placed by key
+	keyedPartitions = 3     // of the pipeline that is partitioned by key
 	salesProgram    = `@App:placement('%s') @App:lateness('500 ms')
 CREATE STREAM sales (at STRING, shop STRING, item STRING, pieces LONG); CREATE TABLE prices (_key STRING, price LONG);
 CREATE TABLE %s (at STRING, shop STRING, since LONG, n LONG, sum LONG);
@@ -45,12 +45,12 @@ func pipelineCollections() []fabric.CollectionSpec {
 	return out
 }
 
-// simPipeline runs a pipeline at one location, with the processor of the real runner. Its name is its placement, and that of the collection with
-// its rows.
+// simPipeline runs a pipeline at one location, with the processor of the real runner. Its name, "origin" or "key", says how it is
+// partitioned, and is also the name of its output collection.
 type simPipeline struct {
 	subscriber
 	program   *pipelinerunner.Program
-	plan      *flow.Plan // for a mutant that changes states
+	plan      *flow.Plan // for the mutant (injected bug) that calls withoutLate
 	parts     map[string]*pipelinePart
 	published int
 
@@ -88,6 +88,7 @@ func (w *world) planPipelines(s *site) {
 	}
 }
 
+// act may publish, runs a step of each partition that the location owns, and schedules its next call.
 func (k *simPipeline) act() {
 	defer k.s.w.after(k.nextPause(), k.act)
 	if !k.s.serves() || k.s.timing.bad {
@@ -166,7 +167,8 @@ func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored stor
 	return p
 }
 
-// upto is fabric.Streams.PublishedUpto for a core.
+// upto returns the Unix millisecond up to which the location has all commits of an origin, or of all origins for 0.
+// It mirrors fabric.Streams.PublishedUpto.
 func (k *simPipeline) upto(origin clock.Origin) int64 {
 	t := k.core.Watermark()
 	if origin != 0 && origin == k.core.Self() {
@@ -221,7 +223,7 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 
 func (k *simPipeline) monotonic() time.Duration { return time.Duration(k.s.w.now) * time.Microsecond }
 
-// withoutLate clears the count of late events in a version 1 record.
+// withoutLate clears the count of late events in a state that is stored as one record, not as a table.
 func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
 	run, err := k.plan.Resume(stored)
 	if err != nil {
@@ -231,7 +233,7 @@ func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
 	return run.State(), nil
 }
 
-// store commits a step, and discards the processor if that fails. Some commits fail as if the location had no room.
+// store commits a step, and discards the processor if that fails. Some commits fail as if the disk were full.
 func (k *simPipeline) store(p *pipelinePart, t fabric.Transaction, stored func()) {
 	if k.s.w.mutant == "early-slice" && len(t.Writes) > 0 {
 		rows := fabric.Transaction{Writes: t.Writes}
@@ -256,7 +258,7 @@ func (k *simPipeline) store(p *pipelinePart, t fabric.Transaction, stored func()
 	k.commit(t, done)
 }
 
-// checkRows compares the rows with a computation over the messages that the location has. In the end all windows are closed.
+// checkRows compares the rows with a computation over the messages that the location has. With end, every window must have its row.
 func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, end bool) {
 	model := check.NewSales(saleWindow, k.partitions == 0, saleOld)
 	err := v.Batches(coll, 0, func(b fabric.Batch) bool {

@@ -13,13 +13,14 @@ type pipelineTables struct {
 	part string
 }
 
-// Replicates turns true in the first half of a run, at another time for each location. The mutant that edits records keeps version 1.
+// Replicates turns true in the first half of a run, at a time that depends on the location. It stays false for the mutant (injected bug)
+// "silent-late", which can only edit a state that is one record.
 func (t pipelineTables) Replicates() bool {
 	w := t.k.s.w
 	return w.mutant != "silent-late" && w.now >= w.cfg.Duration.Microseconds()*int64(2+(uint64(t.k.s.index)+w.cfg.Seed)%4)/10
 }
 
-// Open gives every third location a cache of one cell.
+// Open gives every third location a cache of one cell (a key and its value).
 func (t pipelineTables) Open(v *fabric.View, id fabric.TableID) (*state.Table, error) {
 	if kept := t.k.keptTables[t.part]; kept != nil {
 		delete(t.k.keptTables, t.part)

@@ -13,8 +13,8 @@ import (
 )
 
 // In this workload, documents have a start and an end, and clients at all locations write one or both. During the writes a
-// location declares the check that the end is after the start. Once it is active another location withdraws it, and the
-// cycle repeats.
+// location declares the check that the end is after the start. Once the check is active (known to hold at all locations), some location
+// withdraws it, and the cycle repeats.
 
 const (
 	spansName  = "spans"
@@ -23,7 +23,7 @@ const (
 
 func checkName() string { return schema.NameOf(schema.Check, spansCheck) }
 
-// declarationVector is a location's vector when it first saw a declaration. Only mutants use it.
+// declarationVector is a location's vector when it first saw a declaration. Only mutants (injected bugs) use it.
 type declarationVector struct {
 	declaration uint64
 	at          clock.Vector
@@ -135,7 +135,7 @@ func (w *world) declareCheck(rng *random) {
 	}
 	d, err := schema.Declare(nil, &declaration)
 	if err == nil {
-		d.By, d.Number = s.self, rng.next()>>12|1
+		d.By, d.Number = s.self, rng.next()>>12|1 // nonzero, and exact as a JSON number
 		err = fabric.NameFields(&d, s.compileCheck)
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ func (s *site) run(next stepFunc, done func(body []byte, err error)) {
 	s.runWithin(math.MaxInt64, next, done)
 }
 
-// runWithin is run with a deadline for sleeps and calls.
+// runWithin is run with a deadline, in virtual time, for sleeps and calls.
 func (s *site) runWithin(until int64, next stepFunc, done func(body []byte, err error)) {
 	life, up := s.life, s.up
 	var step func(last cluster.Outcome)
@@ -80,7 +80,7 @@ func (s *site) canCommitMembers() bool {
 	return s.up && !s.state.needsSnapshot && s.state.rejected == 0 && !s.state.notice && s.self != 0 && s.core.Self() != 0 && !s.timing.bad
 }
 
-// commitMember commits a change of the members, and calls then once it is durable.
+// commitMember commits a change of the members, and runs the callback once the change is durable or refused.
 func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	if s.w.mutant == "early-newcomer" && change.Kind == member.Join {
 		s.w.member.before = s.disk.Clone()
@@ -100,7 +100,7 @@ func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	s.settle()
 }
 
-// await calls then once an entry of another location is applied here.
+// await runs the callback once an entry of another location is applied here.
 func (s *site) await(entry clock.Stamp, then func(cluster.Outcome)) {
 	if (store{s}).Progress().Vector.At(entry.Origin) >= entry.Time {
 		then(cluster.Outcome{})
@@ -182,7 +182,7 @@ func (f fabricView) Members() (clock.Origin, member.Table) { return f.core.Self(
 // Address returns the name of a member, which is its address in the simulation.
 func (f fabricView) Address(m member.Member) string { return m.Name }
 
-// Remembered is the last admission of a location that was remembered here.
+// Remembered returns the last admission of the named location that a cluster.Remember effect stored here.
 func (f fabricView) Remembered(name string) (cluster.Admission, error) { return f.admitted[name], nil }
 
 // Up reports whether there is a connection to a location.
@@ -191,7 +191,7 @@ func (f fabricView) Up(name string) bool {
 	return other != nil && f.w.net.link(other.index, f.index).up
 }
 
-// Lacking names a member that has not reported all that was committed here, empty when all have.
+// Lacking names a member that has yet to acknowledge some commit of this location, or returns "".
 func (f fabricView) Lacking() string {
 	if f.w.mutant == "hasty-leave" {
 		return ""

@@ -39,7 +39,7 @@ func (w *world) linkedCollections() (out []fabric.CollectionSpec) {
 	return out
 }
 
-// addReferences adds a collection's references to its promises.
+// addReferences adds a collection's references to its declared constraints.
 func addReferences(name string, p *schema.Promises) {
 	for _, link := range links() {
 		if link.From == name {
@@ -74,8 +74,8 @@ func (w *world) planReferences() {
 }
 
 // relay removes a customer at one location while another adds an order for it. It then repeatedly removes the only order while
-// the other location adds the next. The customer must reappear after being hidden, although all its own writes have long been
-// stable.
+// the other location adds the next. The customer must reappear after being hidden, although its own writes reached all locations
+// long ago.
 func (w *world) relay(rng *random, step int) {
 	if w.healed {
 		return
@@ -114,6 +114,7 @@ func (s *site) writeLinked(rng random) {
 		}
 	}}
 	c.prepare = func() (*fabric.Prepared, error) {
+		// Copy the generator, so that each retry prepares the same writes.
 		rng := rng
 		link := pick(&rng, links())
 		key, parent := fmt.Sprint("k", rng.below(4)), fmt.Sprint("k", rng.below(4))
@@ -180,17 +181,17 @@ func (s *site) readLinked() {
 	s.w.ledger.Linked(s.book(), links(), shown, s.w.ledger.Holding(v.Vector()))
 }
 
-// removalWins is a mutant that hides a retained document, ignoring the references to it.
+// removalWins is a mutant (injected bug) that hides a removed document although references to it should keep it visible.
 func removalWins(key, record []byte) ([]byte, bool) {
-	if len(key) > 5 && key[5] == layout.Documents && codec.RecordRetained(record) {
+	if len(key) > 5 && key[5] == layout.Documents && codec.RecordRetained(record) { // 5 is layout.PrefixLen
 		record = append([]byte(nil), record...)
 		codec.Overrule(record)
 	}
 	return record, true
 }
 
-// forgetsParent reports whether a mutant would discard a document's merge metadata too early: it is removed and hidden, and only its own stamps
-// are known to be stable.
+// forgetsParent reports whether a mutant would discard a document's merge metadata too early. The document is removed and hidden,
+// and all locations have its own writes, but a reference to it may still arrive.
 func (s *site) forgetsParent(record []byte, doc *crdt.Document) bool {
 	return codec.RecordHidden(record) && doc.Root().State == crdt.Absent && doc.Stable(s.core.Stable())
 }

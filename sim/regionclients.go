@@ -19,7 +19,7 @@ type regionClient struct {
 	seen  map[*personWrite]bool
 }
 
-// fence returns why a member refuses the keys of a subject, or nil.
+// fence returns an error if the person (data subject) with this name is moving, has moved or was erased.
 func (m *regionMember) fence(name string) error {
 	s := m.s
 	v := s.core.NewView(s.wall())
@@ -27,7 +27,8 @@ func (m *regionMember) fence(name string) error {
 	return fabric.Scope{Region: s.w.scope.region}.CheckSubject(v, name)
 }
 
-// resolve follows redirects from a name. It returns no site if one of the chosen members does not take the request.
+// resolve follows the redirects of a moved person, asking a random member of each region. It returns the last member and name,
+// with the result of fence there. The site is nil if a member on the way is not idle, or admits rejects it.
 func (p *planet) resolve(name string, admits func(*site) bool) (s *site, last string, refusal error) {
 	for range maxHops {
 		if s = p.anyIdle(p.regionOf(name)); s == nil || !admits(s) {
@@ -42,6 +43,7 @@ func (p *planet) resolve(name string, admits func(*site) bool) (s *site, last st
 	return nil, "", nil
 }
 
+// request reads a person, checks that the session still sees the writes that it saw before, and may add a write.
 func (c *regionClient) request() {
 	p, who := c.p, c.p.people.pick()
 	asked := pick(&p.rng, who.names) // a query over regions can show a new name before the move has ended
@@ -55,7 +57,7 @@ func (c *regionClient) request() {
 	}
 	fields := p.fieldsOf(s, name)
 	if len(fields) == 0 && name == asked && name != who.names[0] {
-		return // it has not arrived
+		return // the moved documents have not reached this member yet
 	}
 	p.count.SessionReads++
 	for _, w := range who.writes {
@@ -86,6 +88,7 @@ func (c *regionClient) write(s *site, who *person, name string, ignoreFence bool
 	})
 }
 
+// parse splits a session token into the vector of the site's region and the sections of other fabrics.
 func (c *regionClient) parse(s *site, token string) (own clock.Vector, others sessions.Others) {
 	if token = strings.TrimPrefix(token, ","); token == "" {
 		return nil, others
@@ -103,7 +106,7 @@ func (c *regionClient) admits(s *site) bool {
 
 // extend adds a reply to the token. Now and then the session has also used so many other fabrics that the token is full.
 func (c *regionClient) extend(s *site, seen clock.Vector) {
-	const sections = 8
+	const sections = 8 // the number of fabrics that a token can hold
 	own, others := c.parse(s, c.token)
 	if c.p.rng.chance(20) {
 		full := c.token

@@ -15,15 +15,17 @@ import (
 
 const (
 	accountsName = "accounts" // gains and loses a unique key, a check and a bounded counter
-	paymentsName = "payments" // gains and loses a reference to accounts, and strong documents
+	paymentsName = "payments" // gains and loses a reference to accounts, and the declaration of strong (single-writer) documents
 	visitsName   = "visits"   // is created with different placements or none, expires, and is dropped
 	byKey        = `{"by":"_key"}`
 
-	noteOption   = "note" // a setting of accounts that has another text after each change
+	noteOption   = "note" // a setting of accounts that each change gives a new value
 	accountCheck = "low <= high"
 	minCredit    = -6
 )
 
+// placedSpec describes a collection whose rows are stored in regions. placement is the JSON rule that chooses the region;
+// if it is empty, the rows stay in the parent fabric.
 func placedSpec(name, placement string) fabric.CollectionSpec {
 	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection}
 	if placement != "" {
@@ -36,10 +38,10 @@ func placedSpec(name, placement string) fabric.CollectionSpec {
 // It checks that every constraint (promise) that a member reports as active holds.
 type definitionWork struct {
 	p        *planet
-	notes    int
-	versions map[string]string       // of the change that set each note
-	newest   map[*fabric.Core]string // the highest of them that a core has shown
-	copied   map[*site][2]*schema.Schema
+	notes    int                         // the last value of noteOption
+	versions map[string]string           // by value of noteOption: the version of the change that set it
+	newest   map[*fabric.Core]string     // the highest of them that a core has shown
+	copied   map[*site][2]*schema.Schema // the schemas of parent and region when there was last nothing to copy
 }
 
 func newDefinitionWork(p *planet) *definitionWork {
@@ -80,6 +82,7 @@ func (d *definitionWork) plan() {
 	})
 }
 
+// change returns a random schema change. kind, from 0 to 7, selects the part of the schema that it affects.
 func (d *definitionWork) change(s *site, kind int) fabric.SchemaChange {
 	rng := &d.p.rng
 	var index fabric.Index
@@ -104,7 +107,7 @@ func (d *definitionWork) declare(s *site, collection string, strong bool, invari
 	if d.p.ok(s, err) {
 		d.p.ok(s, fabric.NameFields(&declaration, s.compileCheck))
 	}
-	declaration.By, declaration.Number = s.self, d.p.rng.next()>>12|1
+	declaration.By, declaration.Number = s.self, d.p.rng.next()>>12|1 // nonzero, and exact as a JSON number
 	return fabric.SetProperties(collection, fabric.Properties{Declaration: &declaration})
 }
 
@@ -133,7 +136,7 @@ func (d *definitionWork) write(s *site) fabric.Write {
 	return patch(accountsName, "email", value.Int(rng.between(1, 5)))
 }
 
-// copy is one round of the copier at the member of a region. It reports whether the region lacks nothing.
+// copy does one round of regionschema.Copier at a member of a region. It reports whether the region's schema was up to date.
 func (d *definitionWork) copy(s *site) bool {
 	p, parent := d.p, d.p.parent.siteNamed(s.name)
 	if !parent.serves() {

@@ -60,8 +60,9 @@ func (p *planet) crash(location string) {
 	}
 }
 
-// evict cuts a location off and evicts it from all its scopes. It goes on writing, and returns when the cut ends. Its regions
-// replicate for lag longer than the parent, so they can keep what the parent loses. evict reports whether the eviction has begun.
+// evict cuts a location off and evicts it from all its scopes. The location keeps writing, and rejoins when the cut ends.
+// Its regions are cut off lag microseconds after the parent, so they can keep changes that the parent loses.
+// evict reports whether the eviction has begun.
 func (p *planet) evict(location string, lag int64) bool {
 	sites := p.sitesAt(location)
 	needed := func(s *site) bool {
@@ -84,8 +85,8 @@ func (p *planet) evict(location string, lag int64) bool {
 	return true
 }
 
-// reconnect resets the streams of an evicted incarnation until it has heard of its eviction. Each peer tells it once per stream,
-// and a real stream does not lose a frame without breaking.
+// reconnect keeps resetting a connection of an evicted location until the location learns of its eviction. Peers send that notice
+// once per connection. The simulated network can drop it silently, whereas a real connection would break and be opened again.
 func (p *planet) reconnect(s *site, evicted clock.Origin) {
 	p.after(5_000_000, func() {
 		if s.self != evicted || s.state.dead {

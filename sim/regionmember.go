@@ -17,9 +17,9 @@ const retryAfter = 500_000
 type regionMember struct {
 	p        *planet
 	s        *site
-	busy     map[string]int64 // until when a step is under way, by the hash of its record
+	busy     map[string]int64 // when a running step may be retried; mostly by the hash that identifies its subject's record
 	salvage  salvager
-	purging  bool // the open group is a step of a purge, for mutants
+	purging  bool // the open batch belongs to a purge; read by mutants (injected bugs)
 	deciding bool // an import or a refusal is being prepared, for a mutant
 }
 
@@ -41,7 +41,7 @@ func (m *regionMember) open() *subject.State {
 	return subject.Open(m.s.core, m.s.w.scope.region, m.s.wall())
 }
 
-// begin reports whether no step is under way for a record, and notes that one is from now on.
+// begin marks a record as busy for retryAfter. It returns false if the record is busy already.
 func (m *regionMember) begin(hash string) bool {
 	if m.busy[hash] > m.p.now {
 		return false
@@ -65,6 +65,7 @@ func (m *regionMember) plan(hash string, next func(*subject.State) (*fabric.Tran
 	}
 }
 
+// takeSteps advances each unfinished move and erasure.
 func (m *regionMember) takeSteps() {
 	if !m.p.idle(m.s) {
 		return
@@ -87,6 +88,7 @@ func (m *regionMember) takeSteps() {
 	}
 }
 
+// offer sends the documents of a moving subject to a member of the target region, and commits the answer.
 func (m *regionMember) offer(o subject.Offer) {
 	p := m.p
 	answered := func(a *subject.Answer) {
@@ -109,7 +111,7 @@ func (m *regionMember) offer(o subject.Offer) {
 	}
 }
 
-// receive decides on an offer, and polls a number of times for the answer.
+// receive imports or refuses an offer. It replies once all members have the decision, and checks for that up to polls more times.
 func (m *regionMember) receive(o subject.Offer, polls int, reply func(*subject.Answer)) {
 	p, s := m.p, m.s
 	if !p.idle(s) {
@@ -162,7 +164,7 @@ func (m *regionMember) decide(t *fabric.Transaction) {
 	})
 }
 
-// notify passes an erasure on to the earlier names of its subject.
+// notify passes an erasure on to the names (key prefixes) that its subject had in other regions.
 func (m *regionMember) notify(hash string, erasures []subject.Erasure) {
 	p, settled := m.p, map[subject.Link]bool{}
 	for _, e := range erasures {
@@ -180,7 +182,7 @@ func (m *regionMember) notify(hash string, erasures []subject.Erasure) {
 	}
 }
 
-// closeEarlier reports whether the erasure of an earlier name is stable.
+// closeEarlier erases an earlier name of a subject, and reports whether all members of the region have that erasure.
 func (m *regionMember) closeEarlier(e subject.Erasure) bool {
 	state := m.open()
 	defer state.Close()
@@ -190,7 +192,7 @@ func (m *regionMember) closeEarlier(e subject.Erasure) bool {
 	return m.p.ok(m.s, err) && settled && t == nil && refusal == nil
 }
 
-// purge makes one pass for each purge that this member owes, and confirms those that are done.
+// purge makes one pass over the store for each subject whose remaining data this member must delete, and confirms the purges that are done.
 func (m *regionMember) purge() {
 	state := m.open()
 	defer state.Close()
@@ -223,6 +225,7 @@ func (m *regionMember) pass(one subject.Purge) (done bool) {
 	return len(pass.Done) > 0
 }
 
+// unsettled describes the member's unfinished work, or returns "".
 func (m *regionMember) unsettled() string {
 	state := m.open()
 	defer state.Close()

@@ -15,7 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RegionMutants lists the mistakes that a run with regions can make.
+// RegionMutants lists the bugs that can be injected into a run with regions.
+//
+// In their descriptions, a subject is a person whose documents are moved or erased. Its fence is the record that blocks access to them,
+// and it is closed once it is moved or erased. A write is stable when all members have it. See also salvager and subject.Receipt.
 func RegionMutants() []Mutant {
 	moves := []check.Property{check.Relocation, check.Session, check.Erasure, check.Convergence}
 	erasure, session := []check.Property{check.Erasure}, []check.Property{check.Session}
@@ -43,7 +46,7 @@ func RegionMutants() []Mutant {
 	}
 }
 
-// tamperCopies changes what the copier commits in the region and in the parent.
+// tamperCopies changes what the copier commits in the region (down) and in the parent (up).
 func (p *planet) tamperCopies(parent, region *schema.Schema, down, up fabric.SchemaChange) (_, _ fabric.SchemaChange) {
 	above, _ := parent.Collection(accountsName)
 	below, copied := region.Collection(accountsName)
@@ -64,7 +67,8 @@ func (p *planet) tamperCopies(parent, region *schema.Schema, down, up fabric.Sch
 	return down, up
 }
 
-// usurpingDB tells a member that it is the home of the record that it is deciding on.
+// usurpingDB tells a member that it is the home (the only writer) of a subject's record, while it decides on an import.
+// The key that stores the home begins with "t:".
 type usurpingDB struct {
 	kv.DB
 	s *site
@@ -104,7 +108,8 @@ func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) 
 	m.p.commit(m.s, t, nil)
 }
 
-// tamperPart removes links from the part of a receipt. The first link of a name that has arrived leads to its source.
+// tamperPart removes links from one region's part of an erasure receipt. If the person moved there, the first link leads to the
+// region that it came from. The other links lead to regions that refused it.
 func (p *planet) tamperPart(who *person, part subject.Part) subject.Part {
 	sources := min(1, len(part.Links))
 	if part.Link == subject.LinkTo(who.names[0]) {

@@ -16,7 +16,7 @@ import (
 
 const (
 	personsName  = "persons"
-	canaryPrefix = "canary" // of every regional key and value
+	canaryPrefix = "canary" // marks regional data, so that a search of a store finds it
 	livePersons  = 3        // few, so that requests, moves and erasures race
 	maxHops      = 64       // of redirects and links; only a mutant makes a cycle
 )
@@ -27,9 +27,9 @@ type person struct {
 	names   []string // the first, and the target of every attempt to move
 	offered []string // the names under which a region has received its documents
 	writes  []*personWrite
-	erasing bool
-	now     bool // the erasure does not wait for the history
-	erased  bool // a receipt was complete
+	erasing bool // an erasure was requested
+	now     bool // the erasure does not wait for the log's retention to pass
+	erased  bool // all regions have confirmed the erasure in a subject.Receipt
 }
 
 // personWrite sets a field that no other write sets.
@@ -103,7 +103,7 @@ func (o *population) moveOrErase() {
 	}
 	state := p.members[s].open()
 	defer state.Close()
-	if t, _ := state.Move(name, newName); t != nil { // a subject that is moving, closed or empty is refused
+	if t, _ := state.Move(name, newName); t != nil { // a subject that is moving, moved, erased or empty is refused
 		if !slices.Contains(who.names, newName) {
 			who.names = append(who.names, newName)
 		}
@@ -150,12 +150,12 @@ func (o *population) erase(who *person) {
 	}
 }
 
-// checkErased searches the stores and salvage files of all members for a person.
+// checkErased searches the stores and salvage files (see salvager) of all members for a person.
 func (o *population) checkErased(who *person) {
 	for _, w := range o.p.regions() {
 		for _, s := range w.live() {
 			if w.evicted(s.self) {
-				continue // the receipt names it, and does not vouch for it
+				continue // a receipt lists evicted members, and guarantees nothing about their data
 			}
 			if key, found := o.p.search(s, who.canary); found {
 				o.p.fail(check.Erasure, s, "after a complete receipt, %q holds data of %s", key, who.canary)

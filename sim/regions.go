@@ -69,7 +69,7 @@ func runRegions(cfg Config) (Result, error) {
 	return r, nil
 }
 
-// addScope founds the parent or a region at some locations.
+// addScope creates the parent or a region at some locations.
 func (p *planet) addScope(region string, locations ...int) error {
 	cfg := p.cfg
 	cfg.Seed, cfg.Locations = p.rng.next(), len(locations)
@@ -98,7 +98,7 @@ func (p *planet) addScope(region string, locations ...int) error {
 	return err
 }
 
-// initialSchema returns the collections with which a scope is founded.
+// initialSchema returns the collections with which a scope is created.
 func (p *planet) initialSchema(w *world, anchor clock.Origin) (changes []fabric.SchemaChange) {
 	specs := []fabric.CollectionSpec{placedSpec(personsName, byKey), placedSpec(accountsName, byKey), placedSpec(paymentsName, byKey)}
 	if w != p.parent {
@@ -144,7 +144,7 @@ func (p *planet) untilCalm(mean int64, run func()) {
 	p.parent.repeatedly(&p.rng, mean, p.cfg.Duration.Microseconds(), func(*random) { run() })
 }
 
-// commit submits a transaction, which may be nil. The stamp is zero unless it has changed something. then may be nil too.
+// commit submits t, and does nothing if t is nil. The optional callback gets a zero stamp if the transaction changed nothing.
 func (p *planet) commit(s *site, t *fabric.Transaction, then func(clock.Stamp, error)) {
 	if t == nil {
 		return
@@ -181,7 +181,7 @@ func (p *planet) ok(s *site, err error) bool {
 	return err == nil
 }
 
-// finish ends the faults, waits until all work has ended, and checks the result. Evicted locations still return.
+// finish ends the faults, waits until all work has ended, and checks the result. Evicted locations still rejoin during the wait.
 func (p *planet) finish() {
 	p.calm = true
 	for _, w := range p.scopes {
@@ -212,7 +212,7 @@ func (p *planet) finish() {
 	}
 }
 
-// unsettled says what has not ended yet.
+// unsettled describes some unfinished work, or returns "".
 func (p *planet) unsettled() string {
 	if p.evicting > 0 {
 		return "an eviction is under way"

@@ -14,17 +14,17 @@ import (
 type salvager struct {
 	p       *planet
 	s       *site
-	self    clock.Origin // the incarnation that wrote own
-	own     []ownWrite
-	file    []ownWrite // what earlier incarnations had not sent
-	queue   []ownWrite // the part of it that is still to be committed
+	self    clock.Origin // the location's incarnation (its identity from a join to an eviction) at the last collect
+	own     []ownWrite   // local writes that an eviction could still lose
+	file    []ownWrite   // what earlier incarnations had not sent
+	queue   []ownWrite   // the part of file that is still to be committed
 	retryAt int64
 }
 
 type ownWrite struct {
 	fabric.Write
 	stamp    clock.Stamp
-	recommit bool // false for an import, which is never committed again
+	recommit bool // false for the import of a moved person, which is never committed again
 }
 
 func (v *salvager) committed(stamp clock.Stamp, writes []fabric.Write, recommit bool) {
@@ -58,7 +58,7 @@ func (v *salvager) step() bool {
 	return false
 }
 
-// collect finds what earlier incarnations had not sent, once their logs have ended.
+// collect finds what earlier incarnations had not sent, once the eviction has fixed where their logs end.
 func (v *salvager) collect() {
 	ledger := v.s.w.ledger
 	if _, closed := ledger.End(v.self); !closed && v.self != 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subscriptionSpec describes a global subscription. Its name is also its id.
+// subscriptionSpec describes a global subscription: all locations share it, and one owns each partition at a time. Its name is also its id.
 type subscriptionSpec struct {
 	stream, name string
 	partitions   int // 0 for one partition per origin
@@ -49,7 +49,7 @@ type subscriber struct {
 	rng             random
 	core            *fabric.Core // changes after a restart or a snapshot
 	connected       bool         // it has a consumer
-	declaring       bool
+	declaring       bool         // the commit of declare is in flight
 	scheduler       partition.Scheduler
 	claims          partition.Claims
 	waiters         map[*partition.Claim][]func() // called when the claim has finished
@@ -147,7 +147,7 @@ func (k *subscriber) statuses(v *fabric.View, list ...partition.Partition) (out 
 	return out
 }
 
-// poll claims what the scheduler selects, as partition.Set.Poll does.
+// poll claims (takes ownership of) the partitions that the scheduler selects, as partition.Set.Poll does.
 func (k *subscriber) poll(v *fabric.View, coll *fabric.Collection) {
 	now := time.Duration(k.s.mono()) * time.Millisecond
 	if !k.connected || k.core != k.s.core || !k.s.serves() || !k.scheduler.PollDue(now) {
@@ -210,7 +210,8 @@ func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 	}
 }
 
-// commitClaim also checks that no other claim of this location wins a partition in the meantime: the later term would fence its consumers.
+// commitClaim also checks that no other claim of this location wins one of the partitions during the commit.
+// The later term would lock out the consumers of the earlier one.
 func (k *subscriber) commitClaim(c *partition.Claim) {
 	before := maps.Clone(k.won)
 	for _, p := range c.Partitions {
@@ -234,8 +235,8 @@ func (k *subscriber) commitClaim(c *partition.Claim) {
 	})
 }
 
-// lastStep cuts an owner of partitions off from all locations but one, and evicts it once that location has its last checkpoint. The partitions
-// must continue from that checkpoint.
+// lastStep cuts an owner of partitions off from all locations but one, the witness. It evicts the owner once the witness has the owner's last
+// checkpoint. The partitions must continue from that checkpoint.
 func (w *world) lastStep(rng *random) {
 	s, list := w.victim(rng), w.serving()
 	if w.lone || s == nil || len(list) < 3 {

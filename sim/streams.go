@@ -95,9 +95,9 @@ func (s *site) checkMessages(v *fabric.View) {
 	check.MessagesShown(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), s.wall()-messagesKeepMs+messagesSlackMs, shown)
 }
 
-// tornMessages applies the mutants that lose or duplicate batches on their way to the disk.
+// tornMessages applies the mutants (injected bugs) that lose or duplicate batches on their way to the disk.
 func (s *site) tornMessages(key, data []byte) ([]byte, bool) {
-	const letter = layout.PrefixLen + 5 // the offset after the collection's number
+	const letter = layout.PrefixLen + 5 // the offset of the key's kind, after the collection's number; 'b' is a batch
 	if len(key) <= letter || key[layout.PrefixLen] != layout.Messages || key[letter] != 'b' {
 		return data, true
 	}

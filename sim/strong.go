@@ -7,10 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// strongName is the collection of single-writer documents. Each incarnation writes one, with its own name as the key.
+// strongName is the collection of single-writer documents. Each location writes one, with its origin number as the key.
 const strongName = "sessions"
 
-// planStrong schedules writes of each location's own document, and reads of the others' at the level strong.
+// planStrong schedules writes of each location's own document, and linearizable (strong) reads of any location's document.
 func (w *world) planStrong() {
 	rng := w.rng.split()
 	var last int64
@@ -50,6 +50,7 @@ func (s *site) writeStrong(n int64) {
 	s.submit(t)
 }
 
+// readStrong catches up with home, the only writer of a document, and then reads that document.
 func (s *site) readStrong(home clock.Origin) {
 	access := s.w.strong.Read(s.name, home.String())
 	s.waitFor(replication.Want{Fresh: true, Now: true, Of: []clock.Origin{home}}, func() {

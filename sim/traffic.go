@@ -32,7 +32,7 @@ type Traffic struct {
 	Metadata    float64 // bytes of a batch that are not bodies, for each entry
 	Copies      int     // the most neighbours to which one origin sent its log
 	Busiest     float64 // entries that the busiest location sent, divided by the mean
-	Beats       float64 // bytes a second of heartbeats and claims that one location sent, at most
+	Beats       float64 // bytes a second of heartbeats and progress reports that one location sent, at most
 	TokenRows   int     // the most entries that a session token named
 	TokenBytes  int     // the length of the longest one
 	Extra       Delays
@@ -44,10 +44,10 @@ type Traffic struct {
 // Delays are percentiles of extra delay.
 type Delays struct{ P50, P99, Most time.Duration }
 
-// These are the waits before a Load is measured, in microseconds: for the sessions, and for every writer's first entry.
+// These are the waits before a Load is measured, in microseconds: for the locations to connect, and for every writer's first entry.
 const loadConnectTime, loadWarmupTime = 3_000_000, 1_000_000
 
-// loadInbox is how many bytes may wait at one location.
+// loadInbox is how many bytes of received entries may wait to be applied at one location.
 const loadInbox = 8 << 20
 
 // Measure runs a Load until all locations agree.
@@ -88,12 +88,12 @@ type meter struct {
 
 // counts are the counters of one phase of a run, by index of the location.
 type counts struct {
-	sent, received, appliedCount []int // entries
-	beats                        []int // bytes
-	children                     []map[int]bool
-	metadata                     int
+	sent, received, appliedCount []int          // entries
+	beats                        []int          // bytes
+	children                     []map[int]bool // the neighbours to which the location sent its own log
+	metadata                     int            // bytes, of all locations together
 	extra                        []time.Duration
-	encoded                      []byte
+	encoded                      []byte // a reused buffer
 }
 
 func (m *meter) begin() {

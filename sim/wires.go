@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// topology records which pairs of locations have a link. A full mesh has no plans, and links between all pairs.
+// topology records which pairs of locations have a link. A plan chooses the pairs; in a full mesh, plans is nil and all pairs are linked.
 type topology struct {
 	plans    *replication.Plans
 	wantedBy map[[2]int]int // by pair of indexes, the lower one first
@@ -19,7 +19,7 @@ type topology struct {
 func newTopology(cfg Config) topology {
 	shape := plan.Default()
 	switch {
-	case cfg.Torn: // all locations follow each other directly, so each receives the writes of a partly isolated one
+	case cfg.Torn: // no relays: each location receives every log directly from its writer, even a partly isolated one
 		shape = plan.Shape{Near: cfg.Locations, Children: cfg.Locations}
 	case cfg.Sparse:
 		shape = plan.Shape{Near: 1, Directions: 2, Far: 1, Children: 2}

@@ -19,15 +19,15 @@ type worker struct {
 	s       *site
 	rng     random
 	core    *fabric.Core // changes after a restart or a snapshot
-	round   int          // a snapshot renumbers the messages, and the subscription then restarts
+	round   int          // counts the restarts of the subscription, each after an installed snapshot has renumbered the messages
 	machine *subscription.Machine
-	busy    bool
+	busy    bool // a commit is in flight
 	slow    bool // it pauses for longer than the retention
 }
 
 const (
-	resultsName = "local"
-	workerID    = 1 // of the only consumer
+	resultsName = "local" // a collection that is not replicated
+	workerID    = 1       // of the only consumer
 )
 
 // planWorkers starts a worker at each location.

@@ -6,7 +6,7 @@ import (
 )
 
 // Final checks an auction result that a location reports as final. It must be the highest bid, committed at any location, with a
-// stamp up to that of the earliest seal.
+// stamp up to that of the earliest seal, the operation that closes the auction.
 func (l *Ledger) Final(site, collection, key string, amount int64) {
 	var bids []event
 	var seal clock.Stamp

@@ -15,7 +15,8 @@ type lowerBound struct {
 	minimum           int64
 }
 
-// succession is an entry that names the successor of a closed incarnation.
+// succession is an entry that names the successor of a member that has left or was evicted. The successor inherits its escrow:
+// the amount by which that member could lower a counter without asking the others.
 type succession struct {
 	entry    *Entry
 	from, to clock.Origin
@@ -27,7 +28,7 @@ func DeclareBound(l *Ledger, collection, field string, minimum int64) {
 	l.bounds = append(l.bounds, lowerBound{collection, field, minimum})
 }
 
-// recordSuccession records the successor that a change names, if any.
+// recordSuccession records the successor that a change names, if any. The key of such a change is "h:" and the former member's origin.
 func recordSuccession(l *Ledger, e *Entry, c *codec.Change) {
 	var from clock.Origin
 	if _, err := fmt.Sscanf(strings.TrimPrefix(c.Key, "h:"), "%d", &from); err != nil || !strings.HasPrefix(c.Key, "h:") {
@@ -80,8 +81,8 @@ func successorOf(l *Ledger, o clock.Origin, v clock.Vector) clock.Origin {
 	return o
 }
 
-// checkBounds checks the counters that an entry changes, after a location has applied it. It skips a location that has entries
-// beyond the end of a closed log, which is no longer a member.
+// checkBounds checks the counters that an entry changes, after a location has applied it. It skips a location for which
+// beyondEnds holds, because that location is no longer a member.
 func checkBounds(l *Ledger, site string, h *holding, e *Entry) {
 	for i := range e.Changes {
 		c := &e.Changes[i]
@@ -105,6 +106,7 @@ func checkBounds(l *Ledger, site string, h *holding, e *Entry) {
 	}
 }
 
+// beyondEnds reports whether v includes entries that an eviction has cut from the end of a log.
 func beyondEnds(l *Ledger, v clock.Vector) bool {
 	for _, row := range v {
 		if end, closed := l.ends[row.Origin]; closed && row.Time > end {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// HandledOnce checks the results of a global subscription's messages at one location. A result has the form MESSAGE:OUTCOME:PAYLOAD:HANDLER,
+// HandledOnce checks the results that one location shows for a subscription that all locations share.
+// A result has the form MESSAGE:OUTCOME:PAYLOAD:HANDLER,
 // where the outcome is "done" or "fault". No message may have two results, and exactly the payloads that end with "!" must be faults. At the
 // end of a run, published lists all messages, and each must have a result.
 func HandledOnce(r *Report, site string, results, published []string) {
@@ -27,8 +28,8 @@ func HandledOnce(r *Report, site string, results, published []string) {
 	}
 }
 
-// SentAsCommitted checks the outgoing requests at the end of a run. Every result that is not a fault needs at least one request, and no
-// request may lack a committed result. sent is true for a request from a location whose commits all survive.
+// SentAsCommitted checks the outgoing requests at the end of a run. Every result that is not a fault needs at least one request, and every
+// request needs a committed result. sent has the requests by result; false excuses one whose sender may have lost commits.
 func SentAsCommitted(r *Report, site string, results []string, sent map[string]bool) {
 	committed := map[string]bool{}
 	for _, result := range results {

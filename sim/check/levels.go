@@ -30,12 +30,12 @@ func (l *Ledger) Fresh(site string, age int64) {
 func (l *Ledger) Everywhere(site string, v clock.Vector) { l.everywhere(Staleness, site, v) }
 
 // Copies checks a location's assertion that a write is on the disks of at least that many locations. A disk that was rolled
-// back counts with its earlier content, because the others cannot know of the loss before it returns.
+// back counts with its earlier content, because the others cannot know of the loss before its location restarts.
 func (l *Ledger) Copies(site string, written clock.Row, copies int) {
 	holders := map[string]bool{}
-	for book, h := range l.sites {
+	for nameAndOrigin, h := range l.sites {
 		if max(h.durable.At(written.Origin), h.before.At(written.Origin)) >= written.Time {
-			name, _, _ := strings.Cut(book, "/")
+			name, _, _ := strings.Cut(nameAndOrigin, "/")
 			holders[name] = true
 		}
 	}

@@ -29,7 +29,7 @@ func MessagesShown(l *Ledger, site, name string, generation uint32, v clock.Vect
 	want := map[clock.Stamp][]string{}
 	for _, e := range l.published[coll] {
 		if stamp := e.entry.Stamp; !e.entry.lost && v.Covers(stamp) && !stamp.Less(truncatedAt) {
-			want[stamp] = payloadsOf(e.entry.Changes[e.index>>16].Data)
+			want[stamp] = payloadsOf(e.entry.Changes[e.index>>16].Data) // the high bits of index number the change
 		}
 	}
 	last := map[string]string{}

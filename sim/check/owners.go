@@ -7,15 +7,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// exclusiveRule requires that certain writes of a collection are never concurrent: those of one strong document, or those
-// that assign one unique value. That is the only purpose of exclusive ownership, so the checker needs no model of homes,
-// requests or successors.
+// exclusiveRule requires that certain writes of a collection are never concurrent: those of one strong (single-writer) document, or those
+// that assign one unique value. That is the only purpose of exclusive ownership, so the checker needs no model of
+// which location owns what, or of how ownership moves.
 type exclusiveRule struct {
 	collection string
 	subject    func(c *codec.Change) string // what is written exclusively, "" for nothing
 	declared   []clock.Stamp                // one for each location that created the collection
-	last       map[string]*Entry
-	exempt     map[string]bool // by value and document: assigned by a location that had not seen every declaration
+	last       map[string]*Entry            // the latest write, by result of subject
+	exempt     map[string]bool              // by value and document: assigned by a location that had not seen every declaration
 }
 
 // Strong makes the ledger check that no two writes of one document are concurrent.
@@ -53,6 +53,7 @@ func (l *Ledger) checkExclusive(site string, e *Entry) {
 	for i := range e.Changes {
 		c := &e.Changes[i]
 		for _, o := range l.owned {
+			// An insert of this schema document declares the collection; "/1" is its first generation.
 			if c.Kind != codec.Document || c.Collection == "_schema" && c.Key == o.collection+"/1" {
 				if c.Kind == codec.Document && len(c.Ops) > 0 && c.Ops[0].Kind == crdt.OpInsert {
 					o.declared = append(o.declared, e.Stamp)
@@ -83,6 +84,7 @@ func (l *Ledger) checkExclusive(site string, e *Entry) {
 	}
 }
 
+// binds reports whether the rule applies to e, which it does if e has seen every declaration.
 func (o *exclusiveRule) binds(e *Entry) bool {
 	for _, s := range o.declared {
 		if !e.Seen.Covers(s) {

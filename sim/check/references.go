@@ -14,7 +14,7 @@ import (
 // Link is a field by which documents of one collection refer to documents of another.
 type Link struct {
 	From, Field, To string
-	HideChild       bool
+	HideChild       bool // a concurrent removal of the parent (in To) hides the child; otherwise the child keeps the parent visible
 }
 
 // linkedDocument is a document as its own operations define it.

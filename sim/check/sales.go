@@ -70,7 +70,7 @@ func (s *Sales) Row(text string) {
 }
 
 // Check compares the rows with the sales. late is the pipeline's count of late sales. At the end of a run every window must have a row, and
-// every old sale must be in a row or counted as late.
+// every sale of lateShop must be in a row or counted as late.
 func (s *Sales) Check(r *Report, site, pipeline string, late uint64, end bool) {
 	if s.invalidRow != "" {
 		r.Fail(Delivery, site, "the pipeline %s made %s", pipeline, s.invalidRow)

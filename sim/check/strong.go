@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Registers records the history of reads and writes of strong documents, and checks that it is linearizable.
+// Registers records the history of reads and writes of strong (single-writer) documents, and checks that it is linearizable.
 type Registers struct {
 	documents map[string][]*Access
 	forgotten map[string]bool
