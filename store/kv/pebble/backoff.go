@@ -27,7 +27,7 @@ type backoff struct {
 	delay atomic.Int64       // of the last pause
 }
 
-// pauseIn sleeps, twice as long each time, if the caller runs within a function of Pebble. Only the stack distinguishes
+// pauseIn sleeps, twice as long each time, if the call stack contains frame. Only the stack distinguishes
 // the events of a background job from those of a request, and from those that are sent under a lock.
 func (b *backoff) pauseIn(frame string, clock env.Clock) {
 	if !bytes.Contains(debug.Stack(), []byte(frame)) {

@@ -9,7 +9,8 @@ import (
 // cacheFloor keeps a quarter of a cache for blocks. Pebble charges memtables to the cache, also flushed ones that an iterator still holds. If they
 // took all of it, every lookup would read filters and indexes from disk, and the slow reader would hold them even longer.
 //
-// So the cache has twice its nominal size. The second half is reserved, and released as far as memtables exceed their share.
+// So the cache has twice its nominal size. The second half is reserved, and is released by the amount by which memtables exceed
+// three quarters of the nominal size.
 type cacheFloor struct {
 	cache   *pebble.Cache
 	nominal int64

@@ -18,8 +18,8 @@ type encryption struct {
 	ring         *encrypted.Ring
 	saved        bool // the ring on disk is up to date
 	files        *encrypted.FS
-	covers       func(name string) bool
-	pendingBytes atomic.Int64 // bytes that are still to be rewritten
+	covers       func(name string) bool // selects the files that the rewriter handles
+	pendingBytes atomic.Int64           // bytes that are still to be rewritten
 	stop         context.CancelFunc
 	done         chan struct{}
 }
@@ -99,7 +99,8 @@ func (d *DB) Encryption() (on bool, left int64) {
 	return d.encryption.ring != nil && !d.encryption.files.Plaintext(), d.encryption.pendingBytes.Load()
 }
 
-// Rewritten returns a channel that is closed when no stale file is left, or when the store is closed.
+// Rewritten returns a channel that is closed when all files match the current keys, or when the store fails or is closed.
+// In a read-only store the channel stays open.
 func (d *DB) Rewritten() <-chan struct{} { return d.encryption.done }
 
 // Files returns the file system for files that are kept next to the store. It encrypts if the store does.

@@ -144,7 +144,7 @@ func (g Groups) Delete(from kv.Reader, b kv.Batch, lower, upper []byte) error {
 			return err
 		}
 	}
-	b.DeleteRange(lower, upper) // reads nothing, so a copy can replace damaged data
+	b.DeleteRange(lower, upper) // reads nothing, so damaged data can still be deleted and replaced
 	return nil
 }
 

@@ -19,8 +19,8 @@ import (
 type Range struct{ Lower, Upper []byte }
 
 const (
-	// manifestBytes is the size from which Pebble replaces a manifest that has more edits than live tables. No call does that, so a
-	// purge must be able to reach this size.
+	// manifestBytes is the size from which Pebble replaces a manifest that has more edits than live tables. Pebble has no call that forces
+	// this, so a purge pads the manifest up to this size.
 	manifestBytes = 256 << 10
 	// purgeSublevels is the depth of level 0 at which a purge stops flushing, well before writes would stall.
 	purgeSublevels = 8
@@ -99,7 +99,7 @@ func (p Purge) narrow(padding int) Range {
 	return Range{lower, slices.Concat(lower, make([]byte, padding))}
 }
 
-// coverAndFlush also waits for older snapshots, for which compactions would keep deleted data and the markers.
+// coverAndFlush waits between its two steps until older snapshots are closed. Compactions would keep deleted data and the markers for them.
 func (p Purge) coverAndFlush(ctx context.Context, ranges ...Range) error {
 	written, err := p.cover(ranges...)
 	if err != nil {
@@ -182,7 +182,7 @@ func (p Purge) replaceLogs(ctx context.Context) error {
 	g := p.Store.guard
 	g.purges.Add(1)
 	defer g.purges.Add(-1)
-	if err := p.flush(ctx); err != nil { // ends a reuse that has begun
+	if err := p.flush(ctx); err != nil { // lets Pebble finish recycling a log file, if it has begun to
 		return err
 	}
 	old, err := p.list(func(name string) bool { return IsFile(name) && strings.HasSuffix(name, ".log") || g.isManifest(name) })

@@ -25,7 +25,7 @@ const (
 	firstLogType     = 5
 	firstSyncedType  = 9
 	lastType         = 12
-	checksumConstant = 0xa282ead8
+	checksumConstant = 0xa282ead8 // Pebble adds it to the rotated CRC
 )
 
 // recordScan is the result of scanning a log or a manifest.
@@ -42,8 +42,8 @@ type recordScan struct {
 
 type chunk struct {
 	size        int
-	first, last bool
-	synced      int64
+	first, last bool  // of its record
+	synced      int64 // the offset up to which the log was synced when the chunk was written
 }
 
 // recordScanner reads one file block by block.
@@ -51,8 +51,8 @@ type recordScanner struct {
 	recordScan
 	number  uint32 // of the log, 0 for a manifest
 	table   *crc32.Table
-	invalid int64 // offset of the first invalid chunk, -1 before it
-	closed  bool
+	invalid int64  // offset of the first invalid chunk, -1 before it
+	closed  bool   // the log's end mark was found
 	pending uint64 // becomes unflushed when the current record is complete
 }
 

@@ -21,7 +21,7 @@ type rewriter struct {
 // rewriteRetryDelay is how long the background pass waits after a failure, such as a full disk.
 const rewriteRetryDelay = time.Minute
 
-// start rewrites stale files in the background until none is left. It is busy at most half of the time.
+// start rewrites, in the background, all files that do not match the current keys. It is busy at most half of the time.
 func (r rewriter) start() {
 	if r.encryption.ring == nil {
 		close(r.encryption.done)
@@ -72,7 +72,7 @@ func (r rewriter) rewrite(ctx context.Context) error {
 	return r.finishDecryption()
 }
 
-// finishDecryption removes the ring of a store that is being decrypted, once no encrypted file is left.
+// finishDecryption removes the key ring of a store that is being decrypted, once no encrypted file is left.
 func (r rewriter) finishDecryption() error {
 	if !r.encryption.files.Plaintext() {
 		return nil

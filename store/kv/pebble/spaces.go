@@ -13,12 +13,12 @@ import (
 const (
 	// sampleBytes is the sampling interval: one key is counted for so many written bytes.
 	sampleBytes = 64 << 10
-	// A space is busy if it fills minBusyBytes of a memtable, and one of maxBusySpaces parts. Others would make too many small tables.
+	// A space is busy if it fills at least minBusyBytes and 1/maxBusySpaces of a memtable. Lower limits would make too many small tables.
 	minBusyBytes  = 3 << 20
 	maxBusySpaces = 24
 )
 
-// busySpaces gives tables of their own to the key spaces that receive most of the writes.
+// busySpaces gives tables of their own to the key spaces (keys with a common prefix) that receive most of the writes.
 //
 // Logs and generated keys grow at their ends. A table with the new keys of two such spaces spans all old keys of the second, so its
 // compaction would rewrite them, and lookups of them would search it. A table of one space overlaps nothing.

@@ -22,7 +22,7 @@ import (
 // invalid record in them is known to be damage and not a write that a crash interrupted.
 const CleanFile = "SELVEDGE-CLEAN"
 
-// cleanState is the content of CleanFile. Lengths are those of the plain text.
+// cleanState is the content of CleanFile. LogBytes and ManifestBytes are lengths before encryption.
 type cleanState struct {
 	Log           string `json:"log"`
 	LogBytes      int64  `json:"logBytes"`
@@ -161,7 +161,7 @@ func (f storeFolder) checkTails() (*tailCheck, error) {
 	return c, c.checkManifest()
 }
 
-// scan reads one of the two files. A file that cannot be decrypted is damage, and gives no result.
+// scan reads the newest log or the manifest. A file that cannot be decrypted is damage, and gives no result.
 func (c *tailCheck) scan(name string) (s recordScan, read bool, err error) {
 	number, _ := logNumber(name)
 	s, err = scanRecords(c.files, c.files.PathJoin(c.dir, name), number)
@@ -253,6 +253,7 @@ func (c *tailCheck) lacksLog(number uint64) bool {
 	return newerLog(c.log, name) && !slices.Contains(c.names, name)
 }
 
+// discard records the unreadable bytes before end as a Tail. It does not change the file.
 func (c *tailCheck) discard(name string, s recordScan, end int64) {
 	if end > s.intact {
 		c.tails = append(c.tails, Tail{File: name, Offset: s.intact, Bytes: end - s.intact, Records: s.later})

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// A yield helps only goroutines that are ready to run: Go polls the network when a processor has nothing else to do. So beside light
-// writes, a flush or compaction works in short bursts and sleeps between them. It runs at full speed once it could fall behind.
+// A yield helps only goroutines that are ready to run: Go polls the network when a processor has nothing else to do. So under a light
+// write load, a flush or compaction works in short bursts and sleeps between them. It runs at full speed once it could fall behind.
 const (
 	burstLength     = 200 * time.Microsecond
 	burstPause      = time.Millisecond
-	commitWindow    = 10 * time.Millisecond // without a commit for so long, there is none to protect
-	minLead         = 3                     // bytes of a table for each byte of the log in the same time
-	maxFlushBacklog = 6                     // flushes since level 0 was last compacted
+	commitWindow    = 10 * time.Millisecond // throttling stops this long after the last commit
+	minLead         = 3                     // a table's writer sleeps only while it is more than this many times as fast as the log
+	maxFlushBacklog = 6                     // throttling stops above this many flushes since level 0 was last compacted
 )
 
-// writeLoad is what the throttles of a store know about it.
+// writeLoad is the write activity of a store, which all its throttles read.
 type writeLoad struct {
 	logBytes     atomic.Int64
 	lastCommit   atomic.Int64 // monotonic
@@ -56,7 +56,7 @@ func (t *throttle) sleeps(load *writeLoad, written int64, now time.Duration) boo
 
 func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
 
-// giveWay is called before each write to a table.
+// giveWay sleeps or yields so that commits can run. It is called before each write to a table.
 func (f *file) giveWay() {
 	clock := f.g.clock
 	if !f.throttle.sleeps(&f.g.load, f.written.Load(), clock.Monotonic()) || f.g.purges.Load() > 0 {

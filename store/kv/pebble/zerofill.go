@@ -19,11 +19,11 @@ type zeroFill struct {
 	syncs atomic.Int64
 	size  int64 // the length of the file when it was last checked or extended
 	// In the format of a store's first log, a chunk may begin so late in a block that zeros in its place would read as padding.
-	// A copy could then skip a record, so that format is not filled.
+	// A copy of the open log could then skip a record, so a log in that format is not filled.
 	shortHeaders bool
 }
 
-// write appends data to a log whose records end at offset. No other write may run meanwhile.
+// write appends data to a log whose records end at offset. Calls must not be concurrent.
 func (z *zeroFill) write(log disk.File, offset int64, data []byte) (int, error) {
 	if offset == 0 {
 		z.shortHeaders = !hasLongHeader(data) // before the write, which may change data
