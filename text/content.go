@@ -14,7 +14,7 @@ import (
 // Content is the searchable form of a text, against which fulltext queries are matched.
 type Content struct {
 	words []string // sorted, each once; those that are too short are left out
-	runs  []string // stretches of scripts that put no spaces between words
+	runs  []string // stretches of text in scripts that put no spaces between words, such as Chinese
 }
 
 // ContentOf extracts the content of a field: a string, or the strings directly in an array or object. Other values have

@@ -29,7 +29,7 @@ func Lower(s string) string {
 func Plain(s string) string { return plain(fold(s)) }
 
 // fold returns the form in which words are compared, so that spellings of one word are equal: full case folding (ß is ss,
-// ς is σ), compatibility forms (the ligature ﬁ is fi), one i for the four of Turkish, and no invisible characters. Accents
+// ς is σ), compatibility forms (the ligature ﬁ is fi), i for the Turkish I, ı and İ, and no invisible characters. Accents
 // stay. Folding a folded text changes nothing.
 func fold(s string) string {
 	if ascii(s) {

@@ -50,7 +50,7 @@ func (v Value) Whole() (Integer, bool) {
 	return wholeOf(f), true
 }
 
-// wholeOf converts a whole double of the range.
+// wholeOf converts a whole float64 that is in the range of Integer.
 func wholeOf(f float64) Integer { return Integer{uint64(math.Abs(f)), f < 0} }
 
 // plainWhole reads an Integer that is written with digits alone.
@@ -81,7 +81,7 @@ func roundingOffset(text string, f float64) int {
 	}
 }
 
-// Uint returns a whole number.
+// Uint returns n as a JSON number.
 func Uint(n uint64) Value { return Value{kind: KindNumber, text: strconv.FormatUint(n, 10)} }
 
 // Value returns n as a JSON number.

@@ -5,7 +5,7 @@ import "strings"
 // tailBytes bounds how much of an object is read backwards, which is slower than reading forwards.
 const tailBytes = 96
 
-// firstLateLetter begins the names that probably stand nearer to the end of an object than to its start.
+// Members are sorted by name, so a name that begins with firstLateLetter or a later byte is probably near the end of its object.
 const firstLateLetter = 's'
 
 // takeTail looks for the last of the wanted fields from the end of an object, which saves skipping all members before
@@ -35,8 +35,8 @@ func takeTail(text string, wanted []field, dst []Value) []field {
 	return wanted
 }
 
-// lastMember finds the member that text ends with. start is -1 unless it lies wholly within the text, is a scalar, and
-// has no escapes.
+// lastMember finds the member that text ends with. start and valueAt are the offsets of its name and value.
+// start is -1 if the member is cut off, is an array or object, or has escapes.
 func lastMember(text string) (name string, start, valueAt int) {
 	if text == "" {
 		return "", -1, 0
