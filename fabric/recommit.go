@@ -156,7 +156,7 @@ func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsentTransaction, e
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case isSchema(ch):
-			if name, _ := collectionNamed(ch.Key); !r.Own(name) {
+			if !r.Own(currentName(r.Fabric.Schema(), ch.Key)) {
 				old.schema = append(old.schema, &unsentDocument{documentID: documentID{ch.Collection, ch.Generation, ch.Key}, ops: ch.Ops})
 			}
 		case ch.Kind == codec.Messages && isEventStream(ch.Collection): // the writes publish their changes again

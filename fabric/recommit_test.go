@@ -313,3 +313,31 @@ func TestUnsentWritesStayOutOfALocalCollection(t *testing.T) {
 		}
 	}
 }
+
+// move renames a collection to _moved_NAME.
+func (w *ended) move(f *fabric.Fabric, name string) {
+	w.t.Helper()
+	if _, err := f.MoveCollections(w.t.Context(), func(_ *fabric.View, c *fabric.Collection) (bool, error) { return c.Name == name, nil }); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestUnsentIndexesFollowAMovedCollection(t *testing.T) {
+	t.Parallel()
+	for _, system := range []string{"", "c"} { // the system may have taken the old name
+		w := newEnded(t)
+		w.again.Own = func(name string) bool { return name == system }
+		after := w.old.Seen().At(2)
+		if _, _, err := w.old.CreateIndex(t.Context(), "c", fabric.IndexSpec{Name: "x", Type: "persistent", Fields: []string{"x"}}); err != nil {
+			t.Fatal(err)
+		}
+		w.both(func(f *fabric.Fabric) { w.move(f, "c") })
+		create(t, w.home, "c", nil)
+		w.redo(after)
+		moved, _ := w.home.Collection("_moved_c")
+		other, _ := w.home.Collection("c")
+		if len(moved.Indexes) != 1 || len(other.Indexes) != 0 || w.lost() != "" {
+			t.Errorf("system name %q: the moved collection has %d indexes, the other %d; conflicts %q", system, len(moved.Indexes), len(other.Indexes), w.lost())
+		}
+	}
+}

@@ -30,6 +30,8 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 			change = recreateCollection(d.key, op.Value)
 		case len(op.Path) == 2 && op.Path[0] == "indexes" && op.Kind == crdt.OpAssign && !op.Value.IsNull():
 			change = recreateIndex(d.key, op.Path[1], op.Value)
+		case alreadyMoved(f.Schema(), d.key, op):
+			continue
 		default:
 			return notRepeated, nil
 		}
@@ -50,10 +52,21 @@ func collectionNamed(key string) (name, generation string) {
 	return key[:max(at, 0)], key[at+1:]
 }
 
+// currentName returns the name of the collection that a schema document describes. After a move it differs from the name in the key.
+func currentName(s *schema.Schema, key string) string {
+	id, _ := schema.IdentityOf(schema.Replicated, key)
+	return s.NameOf(id.Name, id.Generation)
+}
+
+// alreadyMoved reports whether an operation renames a collection to the name that it has now.
+func alreadyMoved(s *schema.Schema, key string, op *crdt.Op) bool {
+	return op.Path.Equal(value.Path{"extra", schema.ExtraMovedTo}) && op.Value.Str() == currentName(s, key)
+}
+
 func recreateCollection(key string, doc value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		name, _ := collectionNamed(key)
-		if _, exists := s.Collection(name); exists {
+		if _, exists := s.Collection(currentName(s, key)); exists {
 			return nil, nil
 		}
 		if key != schema.Key(name, s.Newest(name)+1) {
@@ -70,9 +83,9 @@ func recreateCollection(key string, doc value.Value) SchemaChange {
 
 func recreateIndex(key, index string, declared value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
-		name, _ := collectionNamed(key)
-		c, exists := s.Collection(name)
-		if !exists || key != schema.Key(name, c.Generation) {
+		c, exists := s.Described(schema.Replicated, key)
+		if !exists {
+			name, _ := collectionNamed(key)
 			return nil, failure(CollectionNotFound, "the collection does not exist").in(name, "")
 		}
 		if _, exists := c.IndexNamed(index); exists {
