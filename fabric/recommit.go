@@ -83,7 +83,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 		if refusal = p.refusal; refusal != "" {
 			break
 		}
-		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.name})
+		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.name, resolved: p.resolved})
 		switch code := CodeOf(err); {
 		case err == nil:
 			r.recordCommit(p, receipt.Stamp)
@@ -217,6 +217,7 @@ type recommitPlan struct {
 	refusal   string
 	writes    []Write
 	batches   []MessagesWrite
+	resolved  resolvedNames
 	untouched []documentID // documents that no other writer has changed since
 }
 
@@ -226,7 +227,7 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 	if p.outcome, p.done, err = old.alreadyCommitted(v); p.done || err != nil {
 		return p, err
 	}
-	if p.refusal = old.checkNames(v.state.schema); p.refusal != "" {
+	if p.resolved, p.refusal = old.resolveNames(v.state.schema); p.refusal != "" {
 		return p, nil
 	}
 	if p.writes, p.refusal, err = old.checkReads(v); p.refusal != "" || err != nil {
@@ -281,9 +282,22 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 	return p, nil
 }
 
-// checkNames returns a refusal if a collection that the transaction used is hidden by another one of the same name, or "". A commit
-// addresses collections by name, so it would use the other one.
-func (t *unsentTransaction) checkNames(s *schema.Schema) string {
+// resolvedNames lists the collections that a plan addresses by name, as of the plan.
+type resolvedNames []*schema.Collection
+
+// check returns a Conflict if one of the names no longer refers to its collection.
+func (r resolvedNames) check(s *schema.Schema) error {
+	for _, planned := range r {
+		if now, ok := s.Collection(planned.Name); !ok || now.Identity() != planned.Identity() {
+			return failure(Conflict, "the collection was dropped, renamed or hidden before the commit: retry the transaction").in(planned.Name, "")
+		}
+	}
+	return nil
+}
+
+// resolveNames finds the collections that the transaction used. It returns a refusal if one is hidden by another of the same name.
+// A commit addresses collections by name, so it would use the other one.
+func (t *unsentTransaction) resolveNames(s *schema.Schema) (resolved resolvedNames, refusal string) {
 	var used []schema.Identity
 	for _, d := range t.docs {
 		used = append(used, schema.Identity{Name: d.collection, Generation: d.generation})
@@ -294,16 +308,17 @@ func (t *unsentTransaction) checkNames(s *schema.Schema) string {
 	for _, r := range t.reads {
 		used = append(used, schema.Identity{Name: r.collection, Generation: r.generation})
 	}
-	for _, id := range used {
+	for _, id := range slices.Compact(used) {
 		coll, ok := s.Identified(id)
 		if !ok {
 			continue // plan refuses a missing collection
 		}
 		if named, ok := s.Collection(coll.Name); ok && named.Identity() != id {
-			return "the collection " + coll.Name + " that it used is hidden here by another one of that name: repeat it at a location where it is not hidden"
+			return nil, "the collection " + coll.Name + " that it used is hidden here by another one of that name: repeat it at a location where it is not hidden"
 		}
+		resolved = append(resolved, coll)
 	}
-	return ""
+	return resolved, ""
 }
 
 // alreadyCommitted reports whether the transaction, or the client request behind it, has been committed since.
@@ -339,7 +354,7 @@ func pointWrites(f *Fabric, v *View, ch *codec.Change) ([]Write, error) {
 	if filter.err != nil {
 		return nil, filter.err
 	}
-	coll, ok := f.Core().state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
+	coll, ok := v.state.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok || coll.Series == nil {
 		return nil, failure(CollectionNotFound, "the collection %s that it wrote to does not exist", ch.Collection)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -338,6 +339,45 @@ func TestUnsentIndexesFollowAMovedCollection(t *testing.T) {
 		other, _ := w.home.Collection("c")
 		if len(moved.Indexes) != 1 || len(other.Indexes) != 0 || w.lost() != "" {
 			t.Errorf("system name %q: the moved collection has %d indexes, the other %d; conflicts %q", system, len(moved.Indexes), len(other.Indexes), w.lost())
+		}
+	}
+}
+
+// beforeCommit runs a function when Fabric.Commit looks up its trace, which it does before it prepares the writes.
+type beforeCommit struct {
+	context.Context
+	run func()
+}
+
+func (c beforeCommit) Value(key any) any {
+	c.run()
+	return c.Context.Value(key)
+}
+
+func TestUnsentWritesNoticeANameTakenAfterThePlan(t *testing.T) {
+	t.Parallel()
+	for _, want := range []fabric.RecommitOutcome{fabric.RecommitDone, fabric.RecommitRefused} {
+		w := newEnded(t)
+		after := w.old.Seen().At(2)
+		commit(t, w.old, w.writes(`insert a {"x":1}`)...)
+		ctx := beforeCommit{t.Context(), sync.OnceFunc(func() {
+			if want == fabric.RecommitDone {
+				w.move(w.home, "c")
+			} else if err := w.home.SchemaUpdate(t.Context(), fabric.DropCollection("c")); err != nil {
+				t.Error(err)
+			}
+			create(t, w.home, "c", nil)
+		})}
+		var got fabric.RecommitOutcome
+		err := w.old.EachUnsent(after, func(stamp clock.Stamp, record []byte) (err error) {
+			got, err = w.again.Entry(ctx, stamp, record)
+			return err
+		})
+		if other := text(t, w.home, "c", "a"); got != want || err != nil || other != "" {
+			t.Errorf("outcome %d, %v, want %d; the collection that took the name has %q", got, err, want, other)
+		}
+		if want == fabric.RecommitDone && text(t, w.home, "_moved_c", "a") != `{"x":1}` {
+			t.Error("the moved collection lacks the document")
 		}
 	}
 }
