@@ -26,26 +26,48 @@ type module struct {
 	ready    chan struct{} // closed when compiled or err is set
 	compiled *wasi.Module
 	err      error
+	canceled bool // err is set, and the call that compiled was canceled
 	users    int
 	lastUsed time.Duration // time of the last use
 }
 
 // run calls a WebAssembly function. Without an event it only compiles the module.
 func (m *modules) run(ctx context.Context, p *Pool, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
-	engine, entry, first, err := m.acquire(ctx, p, f.Key)
+	entry, err := m.load(ctx, p, f, host)
 	if err != nil {
 		return quickjs.Result{}, err
 	}
 	defer m.release(p, f.Key, entry)
-	if first {
-		entry.compile(ctx, engine, f, host)
-	} else {
-		entry.wait(engine, host)
-	}
-	if entry.err != nil || len(event) == 0 {
-		return quickjs.Result{}, entry.err
+	if len(event) == 0 {
+		return quickjs.Result{}, nil
 	}
 	return entry.compiled.Call(ctx, event, host)
+}
+
+// load returns the compiled entry of a function, which the caller must release. If the call
+// that compiles it is canceled, one of the waiting calls takes over.
+func (m *modules) load(ctx context.Context, p *Pool, f *Function, host quickjs.Host) (*module, error) {
+	for {
+		engine, entry, first, err := m.acquire(ctx, p, f.Key)
+		if err != nil {
+			return nil, err
+		}
+		if first {
+			entry.compile(ctx, engine, f, host)
+		} else {
+			entry.wait(engine, host)
+		}
+		if entry.err == nil {
+			return entry, nil
+		}
+		m.release(p, f.Key, entry)
+		if !entry.canceled {
+			return nil, entry.err
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // compile compiles the module for all calls that wait for it.
@@ -55,6 +77,7 @@ func (entry *module) compile(ctx context.Context, engine *wasi.Engine, f *Functi
 	if code, entry.err = f.Source(); entry.err == nil {
 		entry.compiled, entry.err = engine.Compile(ctx, []byte(code), host)
 	}
+	entry.canceled = entry.err != nil && ctx.Err() != nil
 }
 
 // wait blocks until another call has compiled the module, which may take seconds. It sends

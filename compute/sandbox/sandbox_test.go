@@ -112,6 +112,34 @@ func TestModuleForTwoCalls(t *testing.T) {
 	all.Wait()
 }
 
+// TestModuleAfterCanceledFirstCall cancels the call that loads a module while another call waits for it.
+func TestModuleAfterCanceledFirstCall(t *testing.T) {
+	t.Parallel()
+	p := sandbox.NewCachedPool(quickjs.DefaultLimits())
+	t.Cleanup(p.Close)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	begun := make(chan struct{})
+	first := sandbox.Function{Key: "echo", Name: "echo", Module: true, Source: func() (string, error) {
+		close(begun)
+		<-ctx.Done()
+		return "", ctx.Err() // as in a child process
+	}}
+	second := first
+	second.Source = func() (string, error) { return string(wasitest.Echo()), nil }
+	var all sync.WaitGroup
+	all.Go(func() {
+		if _, err := p.Run(ctx, &first, []byte(`{}`), host{}); !errors.Is(err, context.Canceled) {
+			t.Errorf("the canceled call: %v", err)
+		}
+	})
+	<-begun
+	if got, err := p.Run(t.Context(), &second, []byte(`{}`), hearing{alive: cancel}); err != nil || string(got.Value) != `{}` {
+		t.Errorf("the waiting call: %s, %v", got.Value, err)
+	}
+	all.Wait()
+}
+
 // hearing is told that a function is alive.
 type hearing struct {
 	host
