@@ -62,6 +62,7 @@ export class Cursor<T> implements PromiseLike<T[]>, AsyncIterable<T> {
   stats: Record<string, number> = {}
   warnings: { code: number, message: string }[] = []
   private readonly first: Promise<[Batch<T>, Core]>
+  private rows?: Promise<T[]> // shared by all handlers, because the server sends each batch once
 
   /** @internal */
   constructor(core: Core, statement: Statement, private readonly options: QueryOptions = {}) {
@@ -71,7 +72,18 @@ export class Cursor<T> implements PromiseLike<T[]>, AsyncIterable<T> {
   }
 
   async then<A = T[], B = never>(done?: ((rows: T[]) => A | PromiseLike<A>) | null, failed?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<A | B> {
-    return this.all().then(done, failed)
+    this.rows ??= this.all()
+    return this.rows.then(done, failed)
+  }
+
+  /** catch reads all rows, as `await` does, and handles a failure. */
+  catch<B = never>(failed?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<T[] | B> {
+    return this.then(undefined, failed)
+  }
+
+  /** finally reads all rows, as `await` does, and calls `settled` after success or failure. */
+  finally(settled?: (() => void) | null): Promise<T[]> {
+    return this.then().finally(settled)
   }
 
   private async all(): Promise<T[]> {

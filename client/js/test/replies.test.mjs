@@ -74,3 +74,17 @@ for (const regional of [false, true]) {
     assert.equal([...seen.us, ...seen.eu].filter((text) => text.includes('bob')).length, 1)
   })
 }
+
+test('a query has catch and finally, which share one reading of its rows', async (t) => {
+  const batches = [{ result: [1], hasMore: true, id: '1' }, { result: [2], hasMore: false }]
+  const db = connect(await serve(t, (request, response) => {
+    const batch = request.url.includes('/cursor') && batches.shift()
+    response.writeHead(batch ? 200 : 400).end(JSON.stringify(batch || { error: true, errorNum: 1501, errorCode: 'syntax' }))
+  }))
+  let ended = 0
+  const cursor = db.query('FOR i IN 1..2 RETURN i')
+  assert.deepEqual(await Promise.all([cursor.catch(assert.fail), cursor.finally(() => ended++), cursor]), [[1, 2], [1, 2], [1, 2]])
+  assert.equal(await db.query('FOR').catch((error) => error.code), 'syntax')
+  await assert.rejects(db.query('FOR').finally(() => ended++), { code: 'syntax' })
+  assert.equal(ended, 2)
+})
