@@ -195,6 +195,9 @@ func (d *referenceDeclaration) checkExisting(newKeys []*schema.ForeignKey) error
 func checkTruncatable(c *Core, coll *schema.Collection) error {
 	v := newVisibility(c, c.current, nil, true)
 	for _, f := range coll.ReferencedBy {
+		if f.Unindexed {
+			return unindexedReference(f).in(coll.Name, "")
+		}
 		if f.From.Number == coll.Number {
 			continue
 		}

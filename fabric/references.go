@@ -105,6 +105,9 @@ func (v *visibility) checkParents(n *visibilityNode) error {
 // checkUnreferenced refuses the removal of a document that others refer to.
 func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 	for _, f := range n.collection.ReferencedBy {
+		if f.Unindexed {
+			return unindexedReference(f).in(n.collection.Name, n.key)
+		}
 		first, count := "", 0
 		if err := v.referrers(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
 			if child.written && !child.exists {
@@ -139,6 +142,13 @@ func stillReferenced(f *schema.ForeignKey, first string, count int) *Error {
 		others = " and others, " + value.Int(int64(count)).Digits() + " in all"
 	}
 	return failure(StillReferenced, "%s/%s%s refer to it by %s: remove or change what refers to it first, or in the same transaction", f.From.Name, first, others, f.Name())
+}
+
+// unindexedReference is the error for any removal from the parent collection of a foreign key without an index. A scan for referrers
+// would not make the removal safe: the merge needs the index to find a concurrent reference, and must decide as older locations do.
+func unindexedReference(f *schema.ForeignKey) *Error {
+	return failure(StillReferenced, "no document of %s can be removed while the reference %s has no index: the reference on %s has taken the name %s. "+
+		"Drop one of the two references; to keep it, first copy its field to another name and declare it there", f.To.Name, f.Name(), f.Index.Fields[0], f.Index.Name)
 }
 
 // overrule flips the visibility of the record and leaves its CRDT state unchanged.

@@ -196,3 +196,37 @@ func TestReferencesDoNotShareAnIndex(t *testing.T) {
 	r.mustSchema(fabric.SetProperties("orders", fabric.Properties{Extra: declaring("a_b->customers")}))
 	r.refused(fabric.StillReferenced, "orders.a_b", remove("customers", "1"))
 }
+
+// storeClashingPair adds a reference on a_b beside that on a.b, as older versions allowed.
+func storeClashingPair(r *replica, arrow string) {
+	pair := declaring("a.b"+arrow+"customers", "a_b"+arrow+"guests")
+	v := r.core.NewView(r.wall)
+	defer func() { _ = v.Close() }()
+	orders, _ := v.Collection("orders")
+	orders.Promises.Reference = schema.PromisesOf(pair).Reference // only new references are validated
+	r.mustSchema(fabric.SetProperties("orders", fabric.Properties{Extra: pair}))
+}
+
+func TestStoredReferenceWithoutIndexRefusesRemovals(t *testing.T) {
+	t.Parallel()
+	const reason = "orders.a_b has no index"
+	for _, arrow := range []string{"->", "=>"} {
+		r := shop(t, 1, "a.b"+arrow+"customers")[0]
+		r.mustSchema(collectionOf("guests"))
+		storeClashingPair(r, arrow)
+		r.must(put(t, "customers", "1", `{}`), put(t, "guests", "1", `{}`), put(t, "guests", "2", `{}`), put(t, "orders", "x", `{"a_b":"1"}`))
+		r.refused(fabric.StillReferenced, reason, remove("guests", "1"))
+		r.refused(fabric.StillReferenced, reason, remove("guests", "2")) // another location may be adding a reference to it
+		r.do(func() error {
+			if _, err := r.core.Truncate("guests", r.wall); !strings.Contains(fmt.Sprint(err), reason) {
+				t.Errorf("truncation: %v, want %q", err, reason)
+			}
+			return nil
+		})
+		r.must(remove("customers", "1"), put(t, "guests", "1", `{"n":1}`))
+
+		r.mustSchema(fabric.SetProperties("orders", fabric.Properties{Extra: declaring("a_b" + arrow + "guests")}))
+		r.refused(fabric.StillReferenced, "refer to it by orders.a_b", remove("guests", "1"))
+		r.must(remove("guests", "2"))
+	}
+}

@@ -107,6 +107,9 @@ func checkUnique(t *Tx, d *writing) error {
 // checkUnreferenced refuses the removal of a document that others refer to.
 func checkUnreferenced(t *Tx, d *writing) error {
 	for _, f := range d.collection.ReferencedBy {
+		if f.Unindexed {
+			return unindexedReference(f).in(d.collection.Name, d.key)
+		}
 		first, count := "", 0
 		for _, form := range f.Forms(d.key) {
 			err := eachIndexed(t, f.Index, value.AppendKey(nil, form), func(key string) (bool, error) {

@@ -85,6 +85,9 @@ func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Val
 		}
 	}
 	for _, f := range c.ReferencedBy {
+		if f.Unindexed { // the move could not remove the original
+			return obstaclef("the references of %s on %s and %s share an index: drop one of them", f.From.Name, f.Field, f.Index.Fields[0])
+		}
 		if err := eachReferrer(e.view, f, key, func(child string) error { return e.checkReferrer(f.From, child) }); err != nil {
 			return err
 		}

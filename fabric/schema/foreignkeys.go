@@ -20,7 +20,10 @@ type ForeignKey struct {
 	Since clock.Time
 	// Index is the index on the referring field. Its entries are complete from the moment when the declaration is applied.
 	Index *Index
-	path  value.Path
+	// Unindexed means that Index covers another field and cannot find the referring documents. Only older versions accept the
+	// declarations that cause it, see Reference.Clashes.
+	Unindexed bool
+	path      value.Path
 }
 
 // Between makes the foreign key of a declaration, without an index.
@@ -107,7 +110,7 @@ func (s *Schema) link(collections []*Collection) {
 			}
 			for i := range c.Indexes {
 				if x := &c.Indexes[i]; x.Reference && x.Name == ReferenceIndex(r.Field) {
-					f.Index = x
+					f.Index, f.Unindexed = x, r.Clashes(Reference{Field: x.Fields[0]})
 				}
 			}
 			if f.Index == nil {
