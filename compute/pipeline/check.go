@@ -296,7 +296,7 @@ func (r *resolver) reportIgnoredClause(s *statement) {
 		return
 	}
 	const hint = "write two queries, and let the second read the stream that the first writes"
-	r.warn(clause + " has no effect: " + hint)
+	r.warn(clause + " is not supported, so the pipeline is stalled: " + hint)
 	if r.ignoredClause == nil {
 		r.ignoredClause = errorAt(r.src, offset, clause+" is not supported", hint)
 	}

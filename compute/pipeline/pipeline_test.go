@@ -274,7 +274,7 @@ func TestIgnoredClausesAreReported(t *testing.T) {
 	} {
 		p, err := pipeline.Read(declared + "CREATE TABLE t (_key STRING); INSERT INTO x SELECT a.machine AS m FROM " + from + ";")
 		if err != nil {
-			t.Fatalf("a stored program with %s must still run: %v", want, err)
+			t.Fatalf("a stored program with %s must stay readable: %v", want, err)
 		}
 		if warnings := strings.Join(p.Warnings(nil), "\n"); !strings.Contains(warnings, want) {
 			t.Errorf("%s warns %q, want %q", from, warnings, want)

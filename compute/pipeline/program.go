@@ -37,8 +37,8 @@ const NeverIdle = -1
 // NeedsCells reports whether the program uses anything that versions without state tables cannot read.
 func (p *Program) NeedsCells() bool { return p.extended || p.UsesConnectors() }
 
-// CheckNew returns an error for a program that may keep running if it is stored, but may not be newly deployed: one with a
-// clause that has no effect. Read accepts such a program, because earlier versions did.
+// CheckNew returns an error for a program that must not run or be newly deployed: one with a clause that has no effect.
+// Read accepts such a program, so that one which an earlier version stored can be described, replaced and dropped.
 func (p *Program) CheckNew() error { return p.ignoredClause }
 
 // Script is a function in JavaScript that a program declares. Its body reads the arguments from the array data.

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -34,6 +35,9 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, healthy func()
 	program, err := NewProgram(d, cfg.Fabric.Limits().DocumentBytes, cfg.Log)
 	if err != nil {
 		return err
+	}
+	if err := program.plan.Program.CheckNew(); err != nil {
+		return errcode.Fail(errcode.PipelineInvalid, "replace it to process the waiting messages: %v", err)
 	}
 	r := &pipelineRun{Config: cfg, program: program, core: cfg.Fabric.Core(), wake: make(chan struct{}, 1)}
 	switch err = r.run(ctx, healthy); {

@@ -24,7 +24,7 @@ func (l *location) wantWarning(program, want string) {
 	l.pass(time.Second)
 }
 
-func TestIgnoredJoinIsRefusedUnlessStored(t *testing.T) {
+func TestIgnoredJoinIsRefused(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		const plain = "CREATE STREAM a (s STRING); CREATE TABLE t (_key STRING); INSERT INTO out SELECT token FROM a#str:tokenize(s, ',')"
@@ -40,18 +40,46 @@ func TestIgnoredJoinIsRefusedUnlessStored(t *testing.T) {
 				l.t.Errorf("call %d gives %v, want a refusal", i, err)
 			}
 		}
-		stored, err := pipelinerunner.Find(l.call().Fabric, "p")
-		l.check(err)
-		stored.Text = joined
-		_, err = l.call().Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, "p", stored.Document())}})
-		l.check(err)
-		l.wantWarning(joined, "has no effect")
-		l.publish("a", `{"s":"x,y"}`)
-		l.pass(time.Second)
-		if got := l.messages("out"); len(got) != 2 {
-			l.t.Errorf("the stored program gives %v, want two rows", got)
-		}
 	})
+}
+
+// storeText replaces the program of the pipeline without the checks of a deployment.
+func (l *location) storeText(text string) {
+	stored, err := pipelinerunner.Find(l.fabric, "p")
+	l.check(err)
+	stored.Text = text
+	_, err = l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, "p", stored.Document())}})
+	l.check(err)
+	l.pass(time.Second)
+}
+
+func TestStoredIgnoredJoinStallsUntilReplaced(t *testing.T) {
+	t.Parallel()
+	for placement, local := range map[string]string{"origin": "", "one": "", "everywhere": "LOCAL"} {
+		atLocation(t, func(l *location) {
+			head := "@App:placement('" + placement + "') CREATE STREAM a (s STRING); CREATE TABLE t (_key STRING); CREATE STREAM " + local + " out (token STRING);"
+			const tokens, join = " SELECT token FROM a#str:tokenize(s, ',')", " JOIN t ON t._key == token"
+			plain := head + "INSERT INTO out" + tokens
+			l.deploy(plain)
+			l.storeText(plain + join)
+			l.publish("a", `{"s":"x,y"}`)
+			l.wantWarning(plain+join, "write two queries")
+			l.query(`INSERT {_key: "x"} INTO t`)
+			if info := l.info(); info.Text != plain+join || info.Backlog != 1 || !strings.Contains(info.BlockedReason, "a JOIN after a tokenizer") {
+				l.t.Errorf("%s: backlog %d, waits %q", placement, info.Backlog, info.BlockedReason)
+			}
+			l.wantMessages("out", "")
+
+			l.deploy(head + "CREATE STREAM " + local + " words (token STRING); INSERT INTO words" + tokens + "; INSERT INTO out SELECT token FROM words" + join)
+			l.pass(5 * time.Second)
+			l.wantMessages("out", `{"token":"x"}`)
+			if waits := l.info().BlockedReason; waits != "" {
+				l.t.Errorf("%s: the replacement waits: %s", placement, waits)
+			}
+			l.storeText(plain + join)
+			l.drop()
+		})
+	}
 }
 
 func TestJoinWarningsAgreeWithFaults(t *testing.T) {
