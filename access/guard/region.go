@@ -30,7 +30,7 @@ func (name Region) Transaction(inner rows.Transaction, r *policy.Rights) rows.Tr
 }
 
 // withStoredKey gives an insert or upsert the region-prefixed key under which the fabric stores the document. Otherwise the rules would be
-// checked against another document than the one that is overwritten.
+// checked against one document while a different one is overwritten.
 func (name Region) withStoredKey(w rows.Write, key string) (rows.Write, error) {
 	placement := w.Collection.Placement
 	whole, err := placement.Key(string(name), key, w.Document)

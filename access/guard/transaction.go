@@ -18,6 +18,7 @@ type transaction struct {
 	region Region
 }
 
+// newTransaction refreshes the memberships in r. If that fails, the reads and writes of the transaction return the error.
 func newTransaction(inner rows.Transaction, r *policy.Rights, region Region) *transaction {
 	r, err := r.Current()
 	return &transaction{snapshot: snapshot{inner: inner, rights: r, rightsErr: err}, inner: inner, region: region}

@@ -27,7 +27,7 @@ const (
 
 var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
-// IsToken reports whether a credential has the form of a JWT that Selvedge has not signed.
+// IsToken reports whether a credential has the form of a JWT that Selvedge has not signed. In base64, a JSON object begins with "ey" or "ew".
 func IsToken(text string) bool {
 	return (strings.HasPrefix(text, "ey") || strings.HasPrefix(text, "ew")) && !strings.HasPrefix(text, ownHeader) && strings.Count(text, ".") == 2
 }
@@ -42,7 +42,7 @@ type Token struct {
 	claims    value.Value
 	keyID     string
 	method    jwt.SigningMethod
-	signed    string
+	signed    string // the encoded header and claims, which the signature covers
 	signature []byte
 }
 
@@ -89,8 +89,8 @@ func (t *Token) readTimes(c jwt.Claims, now time.Time) error {
 	return nil
 }
 
-// SignedBy reports whether one of the keys has signed the token. A token may omit its key id only if the keys are few, which bounds the
-// work for a forged one.
+// SignedBy reports whether one of the keys has signed the token. It tries at most four keys that fit the token's key id and algorithm,
+// which bounds the work for a forged token without a key id.
 func (t *Token) SignedBy(keys *Keys) bool {
 	attempts := 4
 	for i := 0; i < len(keys.list) && attempts > 0; i++ {

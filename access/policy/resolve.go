@@ -23,7 +23,7 @@ type unresolved struct {
 	roles       []Role
 	attributes  value.Value
 	memberships []Membership // with the caller's attributes, sorted by ID
-	key         string       // the values of their terms
+	key         string       // for RolesFingerprint: the memberships' IDs and term values, and topicAttributes
 }
 
 // Resolved is the part of a caller's rights that depends on the values of its memberships. It is immutable.
@@ -73,7 +73,7 @@ func topicAttributes(roles []Role, attributes value.Value) string {
 	return string(value.AppendJSON(nil, value.Object(used...)))
 }
 
-// Memberships returns what must be looked up for the caller. Until then, the rules that use them allow nothing.
+// Memberships returns what must be looked up for the caller. The rules that use a membership allow nothing before its lookup.
 func (r *Rights) Memberships() []Membership {
 	if r == nil || r.unresolved == nil {
 		return nil
@@ -139,7 +139,7 @@ func (r *Rights) Watch(ctx context.Context) (context.Context, context.CancelFunc
 	return r.source.Watch(ctx)
 }
 
-// RolesFingerprint is equal for rights that come from the same roles and attributes, whatever the values of their memberships are.
+// RolesFingerprint is equal for rights that come from the same roles and attributes, regardless of the values of their memberships.
 func (r *Rights) RolesFingerprint() string {
 	if r.Memberships() == nil {
 		return r.Fingerprint()

@@ -81,7 +81,7 @@ func suggestion(name string, known []string) string {
 	return ""
 }
 
-// place returns the member of the role that mentions a collection.
+// place returns the path of the role's entry for a collection, such as "rows.orders".
 func (r *Role) place(collection string) string {
 	if r.rows[collection] != nil {
 		return "rows." + collection

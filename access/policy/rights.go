@@ -17,9 +17,9 @@ type Rights struct {
 	other        *Collection // user collections that no role names
 	system       *Collection // system collections that no role names
 	workers      map[string]Right
-	worker       Right
-	denied       map[string]bool
-	unconfirmed  []restriction // restrictions whose collection may be misspelt
+	worker       Right           // to the workers that no role names
+	denied       map[string]bool // by operation ID
+	unconfirmed  []restriction   // restrictions whose collection may be misspelt
 	attributes   value.Value
 	parameters   value.Value // the attributes under their names as bind parameters
 	shape        string
@@ -157,7 +157,7 @@ func (r *Rights) byName(name string) *Collection {
 	return r.limit.apply(name, r.granted(name))
 }
 
-// Worker returns the rights to a query worker.
+// Worker returns the rights to a saved query, function or pipeline.
 func (r *Rights) Worker(name string) Right {
 	if r == nil {
 		return all
@@ -209,7 +209,7 @@ func (r *Rights) Shape() string {
 	return r.shape
 }
 
-// worker returns the rights that a role gives to a query worker.
+// worker returns the rights that a role gives to a saved query, function or pipeline.
 func (r *Role) worker(name string) Right {
 	if r.fabric.Has(Admin) {
 		return all

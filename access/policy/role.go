@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Right is a set of rights to a fabric, a collection or a query worker.
+// Right is a set of rights to a fabric, a collection or a worker.
 type Right uint8
 
 // The rights. Admin implies all others, which are independent.
@@ -18,7 +18,7 @@ const (
 	Read Right = 1 << iota
 	Write
 	Admin
-	Run // query workers only
+	Run // workers only
 	all = Read | Write | Admin | Run
 )
 

@@ -35,7 +35,7 @@ func (l *topicLevel) has(text string) bool {
 
 // topicStreams says where patterns apply. Only the rights of MQTT clients have it.
 type topicStreams struct {
-	fallback  string                    // the stream of all topics whose first level names no other
+	fallback  string                    // the stream of all topics whose first level names no other stream
 	available func(stream string) Right // the most that a pattern can give in a stream
 }
 

@@ -8,6 +8,8 @@
 //
 // Promises are the constraints of a collection, such as unique keys and references. A placed collection or stream stores its rows in
 // regions, which are subsets of the fabric's locations. A local one is not replicated.
+//
+// An object is managed once an apply has declared it. A later apply that omits a managed object removes it; unmanaged objects stay.
 package apply
 
 import (
@@ -95,7 +97,7 @@ func (a *Application) Diff(ctx context.Context, r Request) (Difference, error) {
 	return out, nil
 }
 
-// prepare plans and checks. Each stage runs only if the earlier ones found no problem, whose consequences it would report again.
+// prepare plans and checks. It stops after the first stage with a problem, because later stages would report its consequences.
 func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	p, err := a.compare(ctx, r)
 	if err != nil || len(p.steps) == 0 || len(p.problems) > 0 {
@@ -104,7 +106,7 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	if r.Token != "" && p.stored.Version == p.version { // the first request has checked it
 		return p, nil
 	}
-	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // a rehearsal misses old versions
+	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the copy has no older locations
 		if err := f.Require(ctx, feature.Regions); err != nil {
 			return nil, api.AsError(err)
 		}

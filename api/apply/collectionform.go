@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// extraConsistency is where package api stores the default level of a collection.
+// extraConsistency is the key in Collection.Extra under which package api stores the default consistency level of a collection.
 const extraConsistency = "consistency"
 
 // collectionOf returns the normal form of a stored collection.

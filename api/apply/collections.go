@@ -60,8 +60,8 @@ func dropCollection(ctx context.Context, t *target, name string, removed map[str
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// createCollection plans a collection after those that it refers to. A reference that closes a cycle is added later. created is
-// false for the collections that wait for this one.
+// createCollection plans a collection after those that it refers to. A reference that closes a cycle is added later. In created,
+// a collection is false while the recursion is visiting it, and true once it is planned.
 func (p *plan) createCollection(name string, created map[string]bool) {
 	if has(created, name) {
 		return

@@ -82,7 +82,7 @@ func (c *contents) objects() map[definition.Object]bool {
 	return out
 }
 
-// limits presents the limits of subjects as a kind with at most one object.
+// limits presents the rate limits of end users as a kind with at most one object.
 func (c *contents) limits() map[string]definition.Limits {
 	if c.SubjectLimits == (definition.Limits{}) {
 		return nil
@@ -98,7 +98,7 @@ func (c *contents) files() map[string]map[string]string {
 	return map[string]map[string]string{filesName: c.Digests}
 }
 
-// kindOf returns the kind that has a name in the namespace of collections, or "".
+// kindOf returns the kind of the collection, stream or materialized query with a name, or "". The three share one namespace.
 func (c *contents) kindOf(name string) string {
 	switch {
 	case has(c.Collections, name):
@@ -111,7 +111,7 @@ func (c *contents) kindOf(name string) string {
 	return ""
 }
 
-// digested returns a copy without data and with hashes in place of code, which is enough to find drift.
+// digested returns a copy without data and with hashes in place of code, which is enough to detect later changes to the fabric.
 func (c *contents) digested() *contents {
 	out := *c
 	out.Seed, out.Migrations, out.Files, out.Functions = nil, nil, nil, maps.Clone(c.Functions)

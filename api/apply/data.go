@@ -43,7 +43,7 @@ func (p *plan) addProblems(found []migration.Problem) {
 }
 
 func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) error {
-	// A migration has the rights of a function without roles, which may exceed those of the caller.
+	// A migration has all rights in the fabric, like a function without roles. They may exceed those of the caller.
 	if !p.target.call.Rights.Operation("deployFunction") {
 		return api.Fail(api.Forbidden, "a role of the caller denies the operation deployFunction, which migrations need")
 	}
@@ -109,7 +109,7 @@ func (p *plan) planSeed() error {
 	return nil
 }
 
-// checkSeed inserts the seed data into the copy, once that has its final constraints. It reports one document per collection.
+// checkSeed inserts the seed data into the rehearsal's copy, after all steps. It reports the first invalid document of each collection.
 func (r *rehearsal) checkSeed(ctx context.Context) error {
 	p, t := r.plan, r.copy
 	if len(p.seeds) == 0 {
@@ -147,6 +147,7 @@ func (r *rehearsal) checkSeed(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// checkParents refuses a seed document with a reference to a document that is neither seeded nor in the real fabric.
 func (p *plan) checkParents(ctx context.Context, coll *fabric.Collection, doc value.Value, seeded map[string]bool) error {
 	for _, reference := range coll.References {
 		key, refers := reference.Target(doc)

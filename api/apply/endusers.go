@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// planRoles changes each role in up to three steps, so that no collection is exposed during the apply (see denyCollections): the old role
+// without the new collections, the declared role without those being removed, and the declared role without those left at other locations.
 func (p *plan) planRoles() {
 	set := func(in phase, action, name string, role definition.Role, details []string) {
 		p.add(action, object(kindRole, name), []string{"roles", name}, details).does(in, "setRole", func(ctx context.Context, t *target) error {

@@ -125,7 +125,7 @@ func (t *target) awaitRoles(ctx context.Context) error {
 	return nil
 }
 
-// catchUpOnDelegate reports whether this machine is a follower that runs the fabric (its delegate), and has caught up with all locations.
+// catchUpOnDelegate reports whether this machine runs the fabric in place of the location's owner machine, and has caught up with all locations.
 func (t *target) catchUpOnDelegate(ctx context.Context) bool {
 	if routes := t.service.Routes; routes == nil || !routes.Follower() || t.hasLinkDown(ctx) {
 		return false
@@ -144,7 +144,7 @@ func (t *target) hasApplied(p *plan) bool {
 	return err == nil && last.State == "applied" && last.Version == p.version
 }
 
-// pin makes this machine, the owner of the location, run the fabric until unpin. Only the owner can write roles.
+// pin keeps the fabric on this machine until unpin. This machine is the location's owner (its leader), and only the owner can write roles.
 func (t *target) pin(ctx context.Context) (unpin func(), err error) {
 	if t.service.PinFabric == nil {
 		return func() {}, nil

@@ -45,6 +45,7 @@ type memberError struct {
 	path []string
 }
 
+// at adds to an error the path of the member that caused it. It returns nil for nil.
 func at(err error, path ...string) error {
 	if err == nil {
 		return nil

@@ -70,7 +70,7 @@ func (c *contents) isPlaced(name string) bool {
 
 func (c *contents) usesRegions() bool { return len(c.Regions)+len(c.placements()) > 0 }
 
-// introducesRegions reports whether an apply needs a version with regions at locations that may still lack one.
+// introducesRegions reports whether a definition uses regions in a fabric that has none yet, so that a location may be too old for them.
 func introducesRegions(have, want *contents) bool {
 	return len(have.Regions) == 0 && want.usesRegions()
 }

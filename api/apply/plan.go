@@ -16,12 +16,12 @@ type phase int
 const (
 	phaseRegions         phase = iota
 	phaseRemoveConflicts       // removes what could conflict with new objects or with migrations
-	phaseLoosen
+	phaseLoosen                // relaxes constraints before the migrations
 	phaseCollections
 	phaseStreams
 	phaseStructure // indexes, graphs, subscriptions and secrets
-	phaseData
-	phaseTighten // adds constraints that the migrated documents have to meet
+	phaseData      // migrations and seed data
+	phaseTighten   // adds constraints that the migrated documents have to meet
 	phaseQueries
 	phasePipelines
 	phaseMaterialized
@@ -30,9 +30,9 @@ const (
 	phaseFunctions
 	phaseFaultHandlers // functions that read a stream of another function
 	phaseRemoveIssuers
-	phaseEndUsers
+	phaseEndUsers // issuers and static files
 	phaseRemoveCode
-	phaseRemoveDerived // what code uses, and what rests on collections
+	phaseRemoveDerived // saved and materialized queries, graphs, roles and subscriptions
 	phaseRemoveIndexes
 	phaseRemoveData
 	phaseRemoveRegions
@@ -62,7 +62,7 @@ type plan struct {
 	have, want *contents
 	managed    map[definition.Object]bool // declared now or by an earlier apply
 	secrets    map[string]string
-	version    string
+	version    string // a hash of the declared definition
 
 	stored        *record                    // nil for the copy of a rehearsal
 	local         map[definition.Object]bool // the present and the declared objects that are not replicated
@@ -73,10 +73,10 @@ type plan struct {
 	steps     []*step
 	problems  problems
 	unmanaged []definition.Object
-	adopted   []definition.Object
-	migrates  bool           // migrations are pending
-	seeds     map[string]int // pending seed documents by collection
-	run       *execution     // set while the steps run on the real fabric
+	adopted   []definition.Object // see Difference.Adopted
+	migrates  bool                // migrations are pending
+	seeds     map[string]int      // pending seed documents by collection
+	run       *execution          // set while the steps run on the real fabric
 }
 
 func newPlan(t *target, have, want *contents, managed []definition.Object) *plan {

@@ -34,7 +34,7 @@ type scratchLocation struct {
 	service      *api.Service
 }
 
-// openScratch completes a configuration that has the machine, the engines and the limits.
+// openScratch starts a scratchLocation. cfg needs only the environment, the engines for functions and queries, and the limits.
 func openScratch(ctx context.Context, tenant, name string, place api.Location, cfg api.Config) (*scratchLocation, error) {
 	f, err := scratch.Open(ctx, name, place.Name, cfg.Env, compileCheck)
 	if err != nil {

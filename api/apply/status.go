@@ -31,7 +31,7 @@ type MigrationStatus struct {
 	Batches int64  `json:"batches"`
 }
 
-// Status answers from this location's copy, also while it is cut off.
+// Status answers from this location's copy, also during a network partition.
 func (a *Application) Status(ctx context.Context) (Status, error) {
 	last, err := applylock.Read(a.live.call.Fabric, a.live.service.Now())
 	if err != nil {
@@ -99,7 +99,7 @@ const (
 type record struct {
 	Format   int      `json:"format"`
 	Version  string   `json:"version"`
-	Contents contents `json:"contents"` // digested
+	Contents contents `json:"contents"` // see contents.digested
 	// Managed lists the objects that an apply removes unless it declares them.
 	Managed []definition.Object `json:"managed"`
 	// Local lists, by location, the managed objects that only an apply at that location can remove.

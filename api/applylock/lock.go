@@ -5,7 +5,7 @@
 //
 //   - The lock is one strong document: only one location at a time, its home, may write it. Taking, renewing and checking the
 //     lock all write that document, so they fail with HomeUnreachable while the home is cut off.
-//   - A transaction that calls Lock.Fence commits only under the lock, whatever the clocks show.
+//   - A transaction that calls Lock.Fence commits only under the lock, regardless of clock skew.
 //   - Other steps of an apply rely on the lease: their context ends when a renewal fails. That is before the lease expires,
 //     unless the commit that wrote the lease took more than nine seconds.
 //

@@ -23,7 +23,7 @@ const (
 
 // record is the content of the lock. Times are Unix milliseconds.
 type record struct {
-	// Updates makes every batch change the record. A location that returns after an eviction commits its unreplicated transactions
+	// Updates makes every batch of a migration change the record. A location that returns after an eviction commits its unreplicated transactions
 	// again, and this write is what refuses a batch that another apply has repeated since.
 	Updates int64 `json:"updates"`
 
@@ -94,7 +94,7 @@ func CheckpointIn(v *fabric.View, name string) (Checkpoint, error) {
 	return c, err
 }
 
-// SaveCheckpoint adds a checkpoint to the transaction of its batch, and fences that.
+// SaveCheckpoint adds a checkpoint to the transaction of its batch, and calls Fence on that transaction.
 func (l *Lock) SaveCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
 	return cmp.Or(l.Fence(tx), put(tx, reserved.AppliedData, checkpointPrefix+c.Name, c))
 }

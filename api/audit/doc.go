@@ -1,4 +1,4 @@
-// Package audit keeps the audit log: who changed rights, users, keys, roles and what holds data, who signed in, and who was
+// Package audit keeps the audit log: who changed rights, users, keys, roles and containers of data, who signed in, and who was
 // refused.
 //
 // # Shapes
@@ -7,7 +7,7 @@
 // tenant here, in that of the operator's tenant. Its key begins with its time, so that entries from all locations sort
 // chronologically:
 //
-//	_key        TIME-LOCATION-START-NUMBER; TIME is Unix milliseconds in 13 digits
+//	_key        TIME-LOCATION-START-NUMBER; TIME is Unix milliseconds in 13 digits, START the start time of the process, NUMBER a counter
 //	time        as in ISO 8601, in UTC
 //	location    the location that received the request
 //	operation   its id in package operation, or connectByMQTT
@@ -28,7 +28,7 @@
 //   - A tenant whose fabric accepts no entries does not delay other tenants or use their room.
 //   - Entries name definitions and accounts, never data: they reach locations that do not hold the fabric.
 //   - An idle log runs no goroutine.
-//   - In a location of several machines only the owner writes. A follower queues its entries in a Relay.
+//   - In a location of several machines only the leader (the owner) writes. Each other machine (a follower) queues its entries in a Relay.
 //
 // # What is not guaranteed
 //

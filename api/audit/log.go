@@ -58,8 +58,8 @@ type Log struct {
 	counting      map[Entry]*record // entries of this minute in which repeats are counted
 	minute        int64             // the minute of those entries
 	refusalBudget int               // how many more distinct refusals may be logged
-	number        uint64
-	running       bool
+	number        uint64            // of the last record; the end of its key
+	running       bool              // the writer's goroutine is running
 	closed        bool
 	failing       map[string]time.Duration // tenants whose last commit failed, with the time of the retry
 	failingQueued int                      // queued entries of those tenants, which have a limit of their own

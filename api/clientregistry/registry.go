@@ -1,9 +1,9 @@
 // Package clientregistry tells the locations of a fabric when an MQTT client has last connected to any of them. A location uses that to drop the
-// will of a connection that the client has replaced elsewhere.
+// will message of a connection that the client has replaced elsewhere.
 //
 // A record is a document {at, expireAt} of the system collection _system.mqttclients. Its key is a hash of the client, a colon, and the member number of
 // the location, so each record has one writer and shows no name. The field at, in Unix milliseconds, exceeds that of every earlier connection that the
-// location knew, whatever the clocks say.
+// location knew, regardless of clock skew.
 //
 // Records are written in the background and replicate like other documents. No client waits for them, and they can be lost: after a crash, while
 // the fabric takes no writes, and beyond the limits. A lost record means only that a will is published. A fabric with one member has no records.

@@ -16,7 +16,7 @@ import (
 
 // Mapping says what the certificates of an authority stand for.
 type Mapping struct {
-	Tenant     string            `json:"tenant"` // empty for the planet's own
+	Tenant     string            `json:"tenant"` // empty for the operator's tenant
 	Fabric     string            `json:"fabric"` // empty for _system
 	Roles      []string          `json:"roles"`
 	Attributes map[string]string `json:"attributes"`       // the same for all certificates

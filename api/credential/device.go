@@ -1,7 +1,8 @@
 // Package credential has the credentials with which devices sign in to MQTT besides passwords and API keys: tickets and client certificates.
+// A ticket is a short-lived token that Selvedge has signed.
 //
 // Both stand for roles and attributes in one fabric, and both expire. A Device checks the expiry when it is made, and the gateway ends the
-// connection at that time. Identify checks everything else on each call. So the will of a connection is published after its credential
+// connection at that time. Identify checks everything else on each call. So the will message of a connection is published after its credential
 // has expired, but not after it was revoked.
 //
 // Errors wrap access.ErrUnauthorized.

@@ -1,6 +1,8 @@
 // Package definition describes everything that a fabric holds as one JSON value, and the results of comparing it with a fabric.
 // It is pure. Package api/apply checks and applies definitions.
 //
+// A placed collection or stream has a Placement. The compatible API is the part of the HTTP API that serves the clients of another service.
+//
 // The struct tags are the one source of Decode and Schema: doc describes a member, enum lists its values, and a member
 // without omitempty or omitzero is required.
 package definition

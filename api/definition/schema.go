@@ -72,7 +72,7 @@ type member struct {
 	name, doc    string
 	enum         []string
 	required     bool
-	emptyDiffers bool // an empty list means something else than none, so null is ambiguous
+	emptyDiffers bool // an empty list differs from an absent member, so null is ambiguous
 }
 
 func memberOf(f reflect.StructField) member {

@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/retained"
 )
 
-// limit applies the rule to the rights of one call.
+// limit applies the rule of the package comment to the rights of one call.
 type limit struct {
 	fabric *fabric.Fabric
 	roles  *policy.Rights // without the limit
@@ -58,7 +58,7 @@ func (l *limit) copies(name string) map[string][]string {
 }
 
 func (l *limit) withdrawn(name string) policy.Right {
-	if name == queryworker.Collection { // a direct write would bypass the check of saved queries that are sinks
+	if name == queryworker.Collection { // a direct write would bypass the check of saved queries that pipelines use as sinks
 		if _, pipelines := find(l.fabric, reserved.Pipelines); pipelines {
 			return policy.Write | policy.Admin
 		}

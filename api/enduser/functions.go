@@ -16,7 +16,7 @@ type FunctionCall struct {
 	Tenant, FabricName string
 	Fabric             *fabric.Fabric
 	Tx                 *fabric.Tx
-	Roles              []string         // those that the function may issue
+	Roles              []string         // the roles for which the function may issue tickets
 	Caller             *access.Identity // nil for none
 	RevokedCaller      bool             // the call itself has revoked the subject of its caller
 }

@@ -35,7 +35,7 @@ type storedKeys struct {
 }
 
 // keyRing has the newest keys of an issuer that this machine has fetched or found in the fabric. Keys never expire, so that a location
-// that is cut off goes on.
+// that cannot reach the provider still verifies tokens.
 type keyRing struct {
 	registry   *Registry
 	name       string

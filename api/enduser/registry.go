@@ -43,7 +43,7 @@ import (
 type Config struct {
 	Access func() *access.Access // a location opens it after its API
 	Fabric func(tenant, name string) (*fabric.Fabric, error)
-	Send   func(ctx context.Context, r *requests.Request, key string) (requests.Answer, error) // with the address guard of functions
+	Send   func(ctx context.Context, r *requests.Request, key string) (requests.Answer, error) // blocks the same addresses as for functions
 	Clock  env.Clock
 	Log    *slog.Logger
 }
@@ -91,7 +91,8 @@ type state struct {
 	loading sync.Mutex
 }
 
-// snapshot is valid until the next change. A ticket that has passed its checks under a snapshot need not be checked under it again.
+// snapshot has the issuers of a fabric, and is valid until an issuer, a revocation or the schema changes.
+// A ticket that has passed its checks under a snapshot need not be checked under it again.
 type snapshot struct {
 	number  uint64 // unique among all fabrics
 	changes uint64

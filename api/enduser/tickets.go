@@ -187,7 +187,7 @@ func (r *Registry) OriginOf(f *fabric.Fabric, parent *access.Identity, scope acc
 	return text, nil
 }
 
-// checkSubject refuses the names under which functions run.
+// checkSubject refuses an empty or overlong subject, and the names under which functions run.
 func checkSubject(subject string) error {
 	if subject == "" || len(subject) > maxSubjectBytes || strings.HasPrefix(subject, "function ") {
 		return errcode.Fail(errcode.BadParameter, `a subject is a text of 1 to %d bytes that does not begin with "function "`, maxSubjectBytes)

@@ -24,7 +24,7 @@ func TokenOf(authorization string) string {
 // Credential is a provider token with the fabric that it was sent to.
 type Credential struct {
 	Tenant, Fabric, Token string
-	// Device is set for MQTT. Its gateway checks the expiry itself, because it publishes a will after that.
+	// Device is set for MQTT. Its gateway checks the expiry itself, because it must publish the will message of a connection whose token has expired.
 	Device bool
 	// Followed is set on a machine with a read-only copy of the fabric. It cannot store fetched keys, so it refuses a token with an unknown key.
 	Followed bool

@@ -1,4 +1,6 @@
 // Package feedfilter applies the roles of a reader to a change feed.
+//
+// The reader's view is the set of documents that its roles let it see. A token is a position from which a feed can resume.
 package feedfilter
 
 import (
@@ -82,7 +84,7 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 			f.lost = f.lost || ch.After == nil && !f.replay && !rights.SeesRows()
 			return false
 		}
-		ch.Type = "remove" // the later change cannot report it, because the document is hidden before that one
+		ch.Type = "remove" // this write hides the document, so the later change finds it hidden and reports no removal
 	}
 	ch.Operations = nil // they may name hidden fields
 	seen := ch.Document != nil && filterDocument(rights, ch)

@@ -54,7 +54,7 @@ type Forwarder struct {
 	installed chan struct{} // closed when the snapshot is in place
 	local     bool          // requests have switched to the local copy
 	answered  clock.Vector  // covers all forwarded replies; nil once the local copy covers them
-	mark      clock.Vector  // the value of answered at markedAt
+	mark      clock.Vector  // the value of answered at markedAt; the local copy takes over if it reaches mark within switchLag
 	markedAt  time.Duration
 	pins      map[uint64]pin // by the hash of a lease or an idempotency key
 	sweptAt   time.Duration

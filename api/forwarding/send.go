@@ -142,7 +142,7 @@ func (f *Forwarder) candidates() []mesh.Peer {
 	return out
 }
 
-// Serving reports whether this location or a holder answers requests. While no holder is known to, it probes for one in the background.
+// Serving reports whether this location or a holder answers requests. If it knows no holder that answers, it probes for one in the background.
 func (f *Forwarder) Serving() bool {
 	if f.Idle() {
 		return true

@@ -4,6 +4,7 @@
 //
 // A call of a function is one transaction. An action is a function that instead runs several, and can wait for other services between them.
 // A trial is a dry run. A fault is the record of a message that a function could not handle.
+// A region is a child fabric for the rows that only some locations may store. The collections and streams of its parent are called global.
 package functions
 
 import (

@@ -24,10 +24,10 @@ type functionHost struct {
 	service  *api.Service
 	call     *api.Call
 	function *Deployment
-	requests int
+	requests int           // HTTP requests queued in this transaction
 	conflict error         // the transaction has lost a race, and is run again
 	took     time.Duration // time spent in the methods that the function called
-	depth    int           // the depth of the messages that it publishes (consumer.Depth); 0 for a call
+	depth    int           // the depth of the messages that it publishes (consumer.Depth); 0 for a call by a client
 	trial    *Trial        // records the writes of a trial; nil for a real call
 
 	action         *action.Call // answers the host calls of an action; nil in a transaction

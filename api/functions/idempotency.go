@@ -14,7 +14,7 @@ import (
 )
 
 // idempotentCall identifies the stored result of a call with an idempotency key. The transaction of the call writes that result, so a repeat
-// after a lost reply has no effect. The key is empty for calls without one.
+// after a lost reply has no effect. Both fields are hashes, and empty for a call without an idempotency key.
 type idempotentCall struct{ key, event string }
 
 // maxReplyBytes limits a stored result.

@@ -14,7 +14,7 @@ import (
 // invocation says why a function runs and for whom. Nothing in it comes from the event.
 type invocation struct {
 	trigger value.Value
-	subject string           // in a region, the data subject of the message or of the first key that the call names
+	subject string           // in a region, the person (data subject) who owns the message, or the first key that the call names
 	caller  *access.Identity // nil unless a credential has called the function
 	// revokedCaller says that the call has revoked its own caller. The transactions of an action share it.
 	revokedCaller *bool

@@ -18,7 +18,8 @@ type LogLine = trigger.LogLine
 // Counts count the calls of a function since the location has started.
 type Counts = trigger.Counts
 
-// Logs returns the last lines that a function has logged at this location after a number. If there is none, it waits up to wait for one.
+// Logs returns the last lines that a function has logged at this location, with line numbers above after.
+// If there is none, it waits up to wait for one.
 func (f Verbs) Logs(ctx context.Context, c *api.Call, name string, after uint64, limit int, wait time.Duration) ([]LogLine, error) {
 	if _, err := function.Find(ctx, c.Fabric, name); err != nil {
 		return nil, reply.Translate(err, name)

@@ -92,7 +92,7 @@ func (d *migrationDatabase) runner(lock *applylock.Lock) *migration.Runner {
 	return &migration.Runner{Fabric: d.Call.Fabric, DB: d, Lock: lock, Clock: d.Service.Compute.Clock}
 }
 
-// Transact has the rights of a function without roles, so that no row rule hides documents from a migration.
+// Transact has all rights in the fabric, like a function without roles, so that no row rule hides documents from a migration.
 func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) error) error {
 	var tx migrationTx
 	_, err := Of(d.Service).transact(ctx, d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
@@ -169,7 +169,7 @@ func (t *migrationTx) Call(cursor string) (string, error) {
 // Ask remembers an attempt to use a placed collection (one stored in regions), so that a migration cannot skip its rows and count as done.
 func (t *migrationTx) Ask(method string, arguments []byte) []byte {
 	answer := t.answer(method, arguments)
-	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed {
+	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed { // see quickjs.Failure.Answer
 		var failure quickjs.Failure
 		if json.Unmarshal(text, &failure) == nil && api.Code(failure.Code) == api.WrongScope {
 			t.wrongScope = api.Fail(api.WrongScope, "")
