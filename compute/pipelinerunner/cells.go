@@ -31,7 +31,8 @@ type cells struct {
 	stale bool
 }
 
-// wantsCells reports whether the partition keeps its state in a table. Until all members have feature.Cells, any of them may have to read its record.
+// wantsCells reports whether the partition keeps its state in a table. A partition of a subscription keeps a version 1 record
+// until all members support feature.Cells, because any of them may take it over.
 func (p *Processor) wantsCells() bool {
 	return p.cursor == nil || p.stored.hasTable() || p.tables.Replicates()
 }
@@ -129,7 +130,7 @@ func (c *cells) size() int64 {
 
 func (c *cells) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
 
-// checkpoint returns what a step commits. A step that has only read cells has a write too, which fails if the table was dropped meanwhile.
+// checkpoint returns what a step commits. A step that has only read cells has a write too, which fails if the table was dropped during the step.
 func (c *cells) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
 	next = c.tableInfo
 	if next.bytes, next.steps = c.table.Bytes(), c.steps+1; next.bytes > 0 || c.dirty() || c.stale {

@@ -40,7 +40,7 @@ type Definition struct {
 	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
 	created     string // when the name was first deployed, in Unix milliseconds; empty if an earlier version has deployed it
 	earlier     string // a JSON array of earlier programs, the latest first
-	outboxSince string // when an earlier deployment began the outbox, in Unix milliseconds; empty if this one does, or has found its subscription
+	outboxSince string // the inherited start of the outbox, in Unix milliseconds; empty for a new outbox, or one that already had its subscription
 	formerSinks string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
 
 	legacyStates      bool   // an earlier version deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint

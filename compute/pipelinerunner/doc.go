@@ -4,10 +4,11 @@
 //
 //   - A step processes one batch of input messages (events) in one transaction. Rows are its results.
 //   - A fault is a dead letter: a message in the stream NAME-faults about an event or row that the pipeline could not handle.
-//   - A global subscription is a consumer group across locations. One location at a time owns each of its partitions.
+//   - A global subscription is a consumer group across locations. One location at a time owns each of its partitions, for a term (epoch).
 //   - A state table is the key-value store for the windows and aggregates of one partition. A cell is one of its entries.
 //   - The record of a partition is its stored checkpoint, which names its state table. The older "version 1" record holds the state inline.
 //   - An origin identifies one incarnation of a location, from joining the fabric until it leaves, is evicted or is restored. Then it is closed.
+//   - An "earlier version" or "later version" is another release of Selvedge. An "earlier program" is a previous deployment of the pipeline.
 //   - A link copies between Kafka and a stream. The outbox is the stream of pending HTTP requests and calls of saved queries.
 //   - A region is a child fabric for data that only some locations may store. A "placed" stream or collection is stored in regions.
 //

@@ -140,7 +140,8 @@ const (
 	rowIDProperty    = "selvedge-row-id"
 )
 
-// withRevision adds a revision to the properties of a message. The id has the name of the table, which the partition of a later incarnation inherits.
+// withRevision adds a revision to the properties of a message. The id includes the name of the state table,
+// so it stays the same when the partition of a later incarnation inherits that table.
 func withRevision(properties []byte, pipelineName, table string, r *flow.Revision) []byte {
 	if r == nil {
 		return properties

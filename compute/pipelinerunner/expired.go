@@ -82,7 +82,8 @@ func reportedIn(doc value.Value, subscriptionID string) (n int64) {
 	return n
 }
 
-// forgetExpired removes the stored count together with the subscription of the outbox, because a local one has no id of its own.
+// forgetExpired removes the stored count together with the subscription of the outbox, because a local subscription has no id
+// that would tell its count from that of its successor.
 func forgetExpired(ctx context.Context, f *fabric.Fabric, id string) error {
 	if _, exists := f.Collection(reserved.PipelineStates); !exists {
 		return nil

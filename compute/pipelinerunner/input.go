@@ -25,7 +25,7 @@ const maxDoublings = 2
 // input reads one stream for one partition.
 type input struct {
 	name     string
-	streamID string             // Collection.ID
+	streamID string             // fabric.Collection.ID
 	index    int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
 	topics   bool               // the program reads the topics of its messages
 	filter   *partition.Tracker // tells which messages belong to the partition and are not done
@@ -43,7 +43,7 @@ type input struct {
 	messages []*delivery.Message // the message of each event
 	more     bool                // the stream has messages after them
 
-	doublings int // of Program.StepEvents, for the next read
+	doublings int // how many times the next read doubles Program.StepEvents
 }
 
 // inputStream finds a stream that a pipeline reads.

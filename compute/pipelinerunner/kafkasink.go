@@ -146,7 +146,7 @@ func (l *sinkLink) reportExpired(ctx context.Context) error {
 	return l.commit(ctx, nil, out, l.owned.Position.Upto, next)
 }
 
-// awaitSecondCopy waits until rows would survive the loss of this location. Otherwise the next owner would compute them again, under ids that the mark
+// awaitSecondCopy waits until rows would survive the loss of this location. Otherwise the next owner would compute them again, under ids that the sentMark
 // does not cover. The rows of other locations already have two copies.
 func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Message) error {
 	self, _ := l.Fabric.Membership()
@@ -167,7 +167,7 @@ func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Mess
 	return nil
 }
 
-// scan reads the rows of the next transaction, from no more origins than a mark holds.
+// scan reads the rows of the next transaction, from at most half as many origins as a sentMark holds.
 func (l *sinkLink) scan() (delivery.Scanned, error) {
 	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: l.limit, MaxBytes: maxLinkBytes, Exact: true,
 		Wanted: func(m *delivery.Message) bool { return l.owned.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }}

@@ -87,7 +87,7 @@ func (d *Definition) outboxStart() int64 {
 }
 
 // DeclareOutbox creates the subscription of the outbox of a definition that was just stored. The sender would do that only after some seconds.
-// It remains the fallback, because a location that is cut off may still replace a program.
+// The sender remains the fallback, because a location that is cut off may still replace a program.
 func (d *Definition) DeclareOutbox(ctx context.Context, env compute.Env) {
 	if !d.HasOutbox() || !d.Scope.Includes(env.Fabric) {
 		return

@@ -98,7 +98,7 @@ type regionStep struct {
 	parent *fabric.View
 	global map[*pipeline.Stream]export.Content
 	queue  *export.Queue
-	failed error // makes the step wait
+	failed error // set if the step must not commit; end returns it
 }
 
 // beginScope returns the regionStep for the next step, or nil outside regions. It checks the program again after each change of the schema,
@@ -171,6 +171,7 @@ func (s *regionStep) checkKey(v *fabric.View, table, key string) error {
 	return s.checkSubject(v, key)
 }
 
+// checkSubject is fabric.Scope.CheckSubject. A data subject that was erased or has moved away fails only the row; other errors fail the step.
 func (s *regionStep) checkSubject(v *fabric.View, key string) error {
 	err := s.scope.CheckSubject(v, key)
 	if err != nil && !consumer.SubjectClosed(s.scope, v, key) {
@@ -209,7 +210,7 @@ func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 	o.subjectClosed = consumer.SubjectClosed(o.region.scope, v, o.subject)
 }
 
-// export adds a row for a global stream or table to the outbox of the region.
+// export adds a row for a global stream or table to the region's export queue, which carries it to the parent fabric.
 func (o *Output) export(row *flow.Row) error {
 	if o.subjectClosed {
 		return errors.New(consumer.ClosedSubject)

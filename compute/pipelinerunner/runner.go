@@ -100,8 +100,7 @@ func (r *Runner) pipelineTask(d Definition) compute.Task {
 }
 
 // sourcesTask calls AddSources after each change of the schema, even for a stopped pipeline. A stream lacks its sources (the data
-// that it copies, which decides who may read it) when an earlier version
-// created it, or when a user dropped it and created it again.
+// that it copies, which decides who may read it) when an earlier version created it, or when a user dropped it and created it again.
 func (r *Runner) sourcesTask(d Definition) compute.Task {
 	type version struct {
 		text   string

@@ -46,8 +46,8 @@ func attachScripts(ctx context.Context, env *compute.Env, name string, program *
 	return s
 }
 
-// scriptFunction wraps a body in a module. The constructor Function leaves strict mode, because programs of the reference system
-// assign to variables that they do not declare.
+// scriptFunction wraps a body in a module. It uses the constructor Function to leave JavaScript's strict mode, because programs
+// ported from other systems assign to variables that they do not declare.
 func scriptFunction(env *compute.Env, pipelineName string, script *pipeline.Script) *sandbox.Function {
 	source := "const run = new Function('data', " + value.String(script.Body).String() + ")\nexport default (...data) => run(data) ?? null"
 	return &sandbox.Function{Key: fmt.Sprintf("%s/%s/pipeline/%s/%s/%x", env.Tenant, env.Name, pipelineName, script.Name, sha256.Sum256([]byte(source))),

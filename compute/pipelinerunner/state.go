@@ -16,7 +16,7 @@ import (
 //	version 1: input positions | flow.Run.State
 //	version 2: input positions | tableTag | name | local at | bytes | steps | 1 if state was lost | flow.Run.Header
 //
-// Numbers are varints, and the name follows its length. fabric.JoinInputPositions describes the positions, which may be absent.
+// Numbers are varints, and the name is prefixed with its length. fabric.JoinInputPositions describes the positions, which may be absent.
 const tableTag = 0xf1
 
 // record is the decoded record of a partition.

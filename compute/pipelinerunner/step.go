@@ -26,7 +26,7 @@ type partitionRun struct {
 	owned        *partition.Owned        // nil with the placement "everywhere"
 	subscription *partition.Subscription // likewise
 	record       []byte                  // what the partition has stored, as far as the processor knows
-	idleUntil    time.Duration           // until then only its own messages cause a step
+	idleUntil    time.Duration           // before this monotonic time, only the partition's own messages cause a step
 
 	// The fields below apply when the partition's location has a later incarnation.
 	timeLimit  int64 // event time is not advanced past this Unix millisecond, so that no event of the next incarnation is late; 0 for no limit
@@ -41,8 +41,8 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
 		return idleInterval, err
 	}
-	wake := r.needsWatermark() && r.Fabric.IdleAlone() // the watermark of such a fabric stands still until its next commit
-	r.processor.unstored = r.processor.unstored || wake
+	wake := r.needsWatermark() && r.Fabric.IdleAlone()  // the watermark of such a fabric stands still until its next commit
+	r.processor.unstored = r.processor.unstored || wake // forces that commit
 	turn, end := r.DB.Turn(ctx)
 	defer end(0)
 	more, err := r.process(ctx, turn)

@@ -17,8 +17,8 @@ import (
 
 // Trial is the result of a dry run of a program, which writes nothing.
 type Trial struct {
-	Reads    string
-	Writes   []string
+	Reads    string   // see InputNames
+	Writes   []string // see OutputNames
 	Rows     []TriedRow
 	Faults   []TriedFault
 	Late     int64    // events that came after their window had closed

@@ -36,7 +36,7 @@ func (m *Mirror) Down(location string) {
 	delete(m.peers, location)
 }
 
-// Replay passes the list of each location to deliver, as a frame for Rooms.Receive. The Rooms must know their peers by then.
+// Replay passes the list of each location to deliver, as a frame for Rooms.Receive. Call Rooms.SetPeers first.
 // Receive blocks until Replay returns, so a frame that is recorded first and forwarded second cannot overtake a list that lacks it.
 func (m *Mirror) Replay(deliver func(location string, frame []byte)) {
 	m.mu.Lock()

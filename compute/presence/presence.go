@@ -56,7 +56,7 @@ func New(location string, e env.Env, send func(to string, frame []byte) error) *
 	return &Rooms{location: location, env: e, send: send, machine: room.New(), guests: map[string]map[string]*Guest{}, closed: make(chan struct{})}
 }
 
-// Close ends the mailboxes of all guests. Closed rooms send nothing, because their list would replace that of a successor.
+// Close ends the mailboxes of all guests. Closed rooms send nothing, because their list would replace that of the fabric's next Rooms.
 func (r *Rooms) Close() {
 	r.mu.Lock()
 	if !r.isClosed() {
@@ -84,8 +84,8 @@ type Guest struct {
 	ID    string
 	rooms *Rooms
 	room  string
-	local bool
-	size  int
+	local bool // other locations do not learn of the guest
+	size  int  // its share of Rooms.data
 
 	// Guarded by the mutex of the rooms.
 	wake      chan struct{} // holds one element while there may be something to read

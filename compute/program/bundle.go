@@ -42,7 +42,8 @@ type parsedMap struct {
 	sourceMap *typescript.BundleMap
 }
 
-// recentMaps is a direct-mapped cache. A FunctionError is an everyday reply, and parsing the map of a large bundle costs far more than its call.
+// recentMaps is a direct-mapped cache. Functions routinely throw a FunctionError to reply with an error status,
+// and parsing the source map of a large bundle costs far more than the call.
 var recentMaps [8]atomic.Pointer[parsedMap]
 
 func (p *Program) bundleMap(ctx context.Context) (*typescript.BundleMap, error) {
@@ -76,7 +77,7 @@ func (p *Program) mapBundle(ctx context.Context, r quickjs.Result, err error) (q
 		return r, err
 	}
 	sourceMap, mapErr := p.bundleMap(ctx)
-	if mapErr != nil { // the function was dropped meanwhile
+	if mapErr != nil { // the function was dropped during the run
 		return r, err
 	}
 	r.Logs = slices.Clone(r.Logs)

@@ -30,14 +30,14 @@ type Error struct {
 	Message string
 	Stack   string // one frame per line
 	Code    string // the error code, if it is a DatabaseError
-	MovedTo string // the new name of a data subject, with the code subject-moved
+	MovedTo string // with the code subject-moved: the new name of a data subject (a person) whose rows have moved to another region
 	File    string // the source file of Line in a bundle
 	Line    int    // 1-based; 0 if unknown
 	Column  int
 	Reply   *Reply // nil unless it is a FunctionError
 }
 
-// Reply is what a FunctionError tells the caller besides its message.
+// Reply is what a FunctionError tells the caller besides its message. A function throws that JavaScript class to choose its error reply.
 type Reply struct {
 	Status int
 	Code   string

@@ -97,7 +97,7 @@ func (i *Instance) pause() {
 	runtime.UnlockOSThread()
 }
 
-// chargeTime adds the processor time since the last mark, or the wall time on systems without a
+// chargeTime adds the processor time since callState.since, or the wall time on systems without a
 // thread clock.
 func (i *Instance) chargeTime() {
 	now, t := i.now(), &i.current
@@ -139,6 +139,7 @@ const valueBytes = 8
 
 // callFunction implements the prelude's `ask`, whose arguments are two strings. The result
 // is the address of a value, or 0 for undefined. The rejection tracker and the globals use the same import.
+// s[2] is the argument count (for the tracker: whether the promise is handled), s[3] the address of the arguments, and s[4] the function id.
 func callFunction(ctx context.Context, _ api.Module, s []uint64) {
 	i, argv := instanceOf(ctx), uint32(s[3])
 	s[0] = 0

@@ -7,6 +7,7 @@ import "github.com/tetratelabs/wazero/experimental"
 // heapMemory is linear memory on the Go heap.
 type heapMemory struct{ all []byte }
 
+// Allocate allocates all limit bytes of a WebAssembly instance at once.
 func Allocate(_, limit uint64) experimental.LinearMemory { return &heapMemory{make([]byte, limit)} }
 
 // Reallocate returns the first size bytes.

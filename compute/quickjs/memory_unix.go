@@ -12,6 +12,7 @@ import (
 // copies nothing, and Free returns it to the system immediately.
 type mappedMemory struct{ all []byte }
 
+// Allocate maps limit bytes for a WebAssembly instance. If that fails, the memory is empty and cannot grow.
 func Allocate(_, limit uint64) experimental.LinearMemory {
 	all, err := syscall.Mmap(-1, 0, int(limit), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // Answer is the response to a Request.
 type Answer struct {
 	Status     int
-	Body       []byte        // only its beginning, unless the request asks for the reply
+	Body       []byte        // only its beginning, unless Request.Reply is set
 	Location   string        // where a redirect points
 	RetryAfter time.Duration // the wait that the receiver asks for; 0 for none
 }

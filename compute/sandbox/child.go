@@ -23,7 +23,7 @@ func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, 
 	if _, err := c.pool.prepare(context.Background()); err != nil {
 		return err
 	}
-	debug.FreeOSMemory() // compiling the engine leaves much garbage, and a function could delay a later collection
+	debug.FreeOSMemory() // compiling the engine leaves much garbage, and a function could delay a later garbage collection
 	if err := c.wire.send(noCall, kindAlive, nil); err != nil {
 		return err
 	}

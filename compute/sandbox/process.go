@@ -387,9 +387,9 @@ func (r *subprocess) lost() error {
 // watchdog measures the silence of a function, starting at probeAfter.
 type watchdog struct {
 	clock   env.Clock
-	process int
-	began   bool
-	at      time.Duration
+	process int           // its pid
+	began   bool          // a silence is being measured; each frame resets it
+	at      time.Duration // monotonic time at the start
 	used    time.Duration // CPU time of the process at the start
 	worked  time.Duration // CPU time since then
 }

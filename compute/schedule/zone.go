@@ -46,7 +46,7 @@ func (s *Schedule) nextHourly(after int64) int64 {
 			after = s.transition(after+1, horizon) - 1
 		case horizon == at:
 			return at
-		default: // no change of the offset can move a match into the skipped time
+		default: // no change of the offset can move a match into the span that this search jumps over
 			after = max(horizon, at-2*day)
 		}
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Each location deletes expired requests itself, and may be the only one that knew them, so each reports its own count. The transaction of
-// the fault stores that count in a local record, under expiredPrefix and the function's name:
+// Each location deletes a function's expired HTTP requests itself, and may be the only one that had them, so each reports its own count in a fault
+// (a dead letter). The same transaction stores that count in a local record, under expiredPrefix and the function's name:
 //
-//	1 SUBSCRIPTION ID COUNT
+//	expiredVersion SUBSCRIPTION-NAME SUBSCRIPTION-ID COUNT
 const (
 	expiredPrefix  = "function/expired/"
 	expiredVersion = "1"

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// pattern matches stages of one row each. A match is in a list of the stage that it waits for, and in the queue of that stage if it can pass a NOT ... FOR.
-// A row for the stage after a NOT ... FOR does not wait for the watermark, so such matches have a second timer:
+// pattern matches stages of one row each. A partial match is in a list of the stage that it waits for. If that stage is a NOT ... FOR (an absence)
+// that ends before the match times out, the match is also in the stage's timer queue, which the watermark fires.
+// A row for the next stage ends the absence without waiting for the watermark. It finds the matches of its part through a second timer:
 //
 //	absenceSpace | stage | part: a timer (the end of the period, list | number)
 type pattern struct{ matches }

@@ -11,7 +11,7 @@ import (
 // KeysAfter, as the field of Step.Find, asks for the documents whose keys sort after the value.
 const KeysAfter = "_key >"
 
-// periodEnd sorts after all that follows the period in a key.
+// The key of an aggregation's document begins with pipeline.PeriodPrefix. That prefix plus periodEnd sorts after all keys of the period.
 const periodEnd = "~"
 
 // periodDocuments returns the stored documents of an aggregation that a row matches. ok is false if the table cannot be read by key.
@@ -54,7 +54,7 @@ func (q *query) periodDocuments(r *Run, row []value.Value) (out []value.Value, o
 	return out, true
 }
 
-// skipToGroup returns where a scan for a pipeline.GroupPrefix continues after the key of another group. Otherwise it returns the key.
+// skipToGroup returns where a scan for group, a pipeline.GroupPrefix, continues: at key itself, unless key belongs to another group.
 func skipToGroup(key, group string) string {
 	n := min(len(key), pipeline.PeriodPrefixLen)
 	switch period, rest := key[:n], key[n:]; {

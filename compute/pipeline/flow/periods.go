@@ -42,7 +42,7 @@ func (q *query) periodStart(number int64) int64 {
 	return dayStart(w.Zone, local)
 }
 
-// dayStart returns when a day begins in a zone, given when it does in UTC. time.Date leaves that open where midnight is skipped or repeated.
+// dayStart returns when a day begins in a zone, given when it does in UTC. time.Date is ambiguous where midnight is skipped or repeated.
 func dayStart(zone *time.Location, midnight int64) int64 {
 	const day = 24 * 60 * 60 * 1000
 	before, after := zoneOffset(zone, midnight-day), zoneOffset(zone, midnight+day)

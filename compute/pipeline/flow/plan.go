@@ -41,11 +41,11 @@ type query struct {
 	common         *ast.Variable   // the field by which branching matches are indexed
 	sides          [2]closure.Test // the filter of each joined stream; nil for none
 	next           []streamReader  // the readers of Into
-	number         int
-	identity       identity // of a stateful query
-	lag            int64    // how far rows from other queries may lag behind the clock, in milliseconds
-	ownLag         int64    // the lag that this query adds to its results
-	patternLag     int64    // the part of ownLag that rows have when they reach its window
+	number         int             // its index in Plan.queries
+	identity       identity        // of a stateful query
+	lag            int64           // how far rows from other queries may lag behind the clock, in milliseconds
+	ownLag         int64           // the lag that this query adds to its results
+	patternLag     int64           // the part of ownLag that rows have when they reach its window
 }
 
 // Compile prepares a program.
@@ -206,7 +206,7 @@ const (
 	asJoin  = -2 // the stream side of a join with a table
 	asLeft  = -3 // the left side of a join of two streams
 	asRight = -4
-	asList  = -5 // each element is a row
+	asList  = -5 // the query splits a list in the row, and takes each element as a row
 )
 
 // readers lists the readers of a stream. Later stages of a pattern come first, so a row continues a match before it starts another.

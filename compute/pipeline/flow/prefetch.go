@@ -8,7 +8,7 @@ import (
 const (
 	// A prefetch decodes events a second time, so it runs only if there was more than one cache miss in this many events.
 	eventsPerMiss = 8
-	// A step prefetches for twice the events of the last one, which bounds the work that is lost when it ends early, but at least for this many.
+	// A step prefetches for twice as many events as the last one took, or for this many if that is more. The limit bounds wasted work if the step ends early.
 	minPrefetchEvents = 4096
 )
 
@@ -20,7 +20,7 @@ type missCount struct {
 
 // prefetcher is an operator that can tell which cell a row needs first.
 type prefetcher interface {
-	// firstKey returns the key of that cell, until the operator's next call, or nil.
+	// firstKey returns the key of that cell, or nil. The key is valid until the operator's next call.
 	firstKey(port int, row []value.Value, at int64) []byte
 }
 

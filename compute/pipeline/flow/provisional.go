@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// RevisionKind says what a row means for the other row with its id.
+// RevisionKind says whether a row is an early result, or replaces or retracts the early result with the same Revision.ID.
 type RevisionKind string
 
 // Each Provisional row is followed by one of the other kinds.
@@ -39,7 +39,7 @@ func (q *query) canPreview() bool {
 }
 
 // preview emits provisional rows if Step.Upto lags by more than Program.Provisional, as it does while a location is unreachable.
-// It emits them for the windows that would close if the input were complete up to that long ago.
+// It emits them for the windows that would close if the input were complete up to Step.UptoAt minus Program.Provisional.
 func (s *Step) preview(r *Run) (done bool) {
 	assumed := s.UptoAt - r.plan.Program.Provisional
 	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.vouched >= assumed {
@@ -84,7 +84,7 @@ func (p *groupPosition) skipTo(window int64) {
 	}
 }
 
-// position reads the position that has a key space to itself.
+// position reads the groupPosition that is the only cell of a key space. Without that cell, its window is unset.
 func (o *operatorBase) position(space byte) groupPosition {
 	cell, found := o.table.Get(o.key(space))
 	if dec := o.decode(cell); found {
@@ -110,7 +110,7 @@ const (
 
 func (p previews) exist() bool { return p.position(previewedSpace).window != unset }
 
-// forgetUpto is called when all windows before one have closed.
+// forgetUpto is called when all windows before the given one have closed. It deletes the preview position if only those had previews.
 func (p previews) forgetUpto(window int64) {
 	if at := p.position(previewedSpace); at.window < window || at.window == window && len(at.scope) == 0 {
 		p.table.Delete(p.key(previewedSpace))
@@ -123,7 +123,8 @@ func newRevision(kind RevisionKind, key []byte) *Revision {
 	return &Revision{kind, hex.EncodeToString(sum[:idBytes])}
 }
 
-// emit makes the row that emitGroup emits provisional. A full state gives no such row, and faults are left to the final one.
+// emit calls emitGroup, and marks and stores its row as provisional. It does nothing if the state has reached Run.MaxBytes.
+// It discards faults: only the final row reports them.
 func (p previews) emit(at groupPosition, emitGroup func()) {
 	if p.table.Bytes() >= p.r.MaxBytes {
 		return

@@ -26,7 +26,8 @@ func (d *decoder) delayedRow() delayedRow {
 	return x
 }
 
-// rate is what both kinds of output rates have. The rows of a period have sequence numbers, and leave in that order.
+// rate is the common part of rowRate and timeRate, which throttle a query's results (OUTPUT ... EVERY).
+// The rows of a period have sequence numbers, and leave in that order.
 // All rates but ALL keep one row for each group:
 //
 //	indexSpace | period | part | group -> the number of its row
@@ -38,7 +39,7 @@ func (o *rate) indexKey(period int64, group []byte) []byte {
 	return append(o.appendPart(state.AppendTime(o.key(indexSpace), period)), group...)
 }
 
-// admit takes a row into a period. Unless it returns nil, the caller stores the cell under that number.
+// admit takes a row into a period. The caller stores cell under the sequence number, which is nil if the row is dropped.
 func (o *rate) admit(period int64, row []value.Value, m eventMeta) (number, cell []byte) {
 	kind, x := o.q.Rate.Kind, delayedRow{o.r.group, m, row}
 	if kind != pipeline.RateAll {
@@ -179,7 +180,7 @@ func (o *timeRate) latestKey(group []byte) []byte {
 	return append(o.appendPart(o.key(groupSpace)), group...)
 }
 
-// mustPause is Run.full, except that a version 1 state has no form for a snapshot that is partly emitted.
+// mustPause is Run.full, but always false for SNAPSHOT in a version 1 state, which cannot represent a partly emitted snapshot.
 func (o *timeRate) mustPause() bool {
 	return o.r.full() && (o.r.memory == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The id of a row decides between rows of the same time. It begins with one of these bytes. Rows that share an id come from one message or
+// The id of a row breaks ties between rows of the same time. It begins with one of these bytes. Rows that share an id come from one message or
 // one query, in an order that does not depend on arrival, and they keep that order.
 const (
 	messageRow  = iota // followed by the id of the message, and its input
@@ -49,8 +49,8 @@ type reorder struct {
 	row  []value.Value // a buffer
 }
 
-// addReorder puts a reorder buffer in front of the operators. A join of language 2 has one even if it does not use it, because that
-// depends on later queries, and an earlier program may have left rows in it.
+// addReorder puts a reorder buffer in front of the operators. A stream join of language 2 gets one even if it does not reorder:
+// reordering depends on downstream queries, so an earlier deployment may have left rows in the buffer.
 func (c *chain) addReorder(r *Run, q *query) {
 	if !q.reorders && (q.StreamJoin == nil || !q.language2) {
 		return

@@ -35,8 +35,8 @@ type Step struct {
 	// Upto is a time such that, after this step, the Run has all events published until then, except those of Unread. It is 0 when that is not known.
 	Upto   int64
 	UptoAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
-	Unread []Source       // they have messages after Events, so they are not idle
-	Closed []clock.Origin // they publish nothing after Events and Unread
+	Unread []Source       // sources that have messages after Events, and so are not idle
+	Closed []clock.Origin // origins that have ended: they publish nothing after Events and Unread
 	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty. See also KeysAfter.
 	// indexed is false when no index covers the field. Programs without joins do not need it.
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
@@ -199,7 +199,7 @@ func (r *Run) process(s *Step) (done bool) {
 			out.Late = append(out.Late, out.Taken)
 		}
 	}
-	if r.version1 && len(s.Unread) > 0 { // an earlier version that continues from the state would not wait for them
+	if r.version1 && len(s.Unread) > 0 { // an earlier release that resumes this state would not wait for the unread sources
 		return true
 	}
 	r.clocks.advanceIdle(s.Upto, s.Unread)

@@ -23,7 +23,7 @@ const earlierSpace = 'e'
 type session struct {
 	group
 	start, last int64 // the times of its first and last row
-	timer       int64
+	timer       int64 // when its timer in expirySpace is due
 }
 
 func newSessions(g windowBase) *sessions {
@@ -31,9 +31,10 @@ func newSessions(g windowBase) *sessions {
 	return &sessions{windowBase: g, ends: g.timers(expirySpace)}
 }
 
-// end returns when a session ends that has its last row at a time.
+// end returns when a session ends, given the time of its last row.
 func (o *sessions) end(last int64) int64 { return plus(last, o.q.Window.Size) }
 
+// near reports whether a time is inside a session, or less than the session gap (Window.Size) away from it.
 func (o *sessions) near(s *session, at int64) bool { return at < o.end(s.last) && s.start < o.end(at) }
 
 func (o *sessions) earlierPrefix() []byte { return append(o.key(earlierSpace), o.scope...) }
@@ -147,7 +148,8 @@ func (o *sessions) takeOutOfOrder(m eventMeta) {
 	o.schedule(merged, isLatest)
 }
 
-// canMerge reports whether one step can move the items that merging two sessions moves. If not, it fails the current row.
+// canMerge reports whether merging two sessions fits in one step. If not, it fails the current row.
+// For each aggregate that stores values, a merge moves those of the session that has fewer.
 func (o *sessions) canMerge(earlier, later *session) bool {
 	size := 0
 	for i := range earlier.totals {

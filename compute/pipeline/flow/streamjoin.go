@@ -133,7 +133,7 @@ func (o *streamJoin) inWindow(own, other *pipeline.Side, at, bufferedAt int64) b
 	return own.Kind == pipeline.LastRows || own.Kind == pipeline.Sliding && bufferedAt-at < own.Size
 }
 
-// evictInterval is how often, in event time, a join of streams evicts rows; 0 for never.
+// evictInterval is how often, in event time, a join of streams evicts rows: 16 times per length of its shortest time window; 0 for never.
 func (q *query) evictInterval() (interval int64) {
 	for i := range q.StreamJoin.Sides {
 		if s := &q.StreamJoin.Sides[i]; s.Kind == pipeline.Sliding && (interval == 0 || s.Size/16 < interval) {

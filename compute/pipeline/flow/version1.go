@@ -16,7 +16,7 @@ import (
 //	| all windows | all patterns | all branching patterns | all joins of streams | all output rates | for each trigger: its next time
 //
 // An operator has one section, or inside PARTITION WITH a list of keys with a section each. A section begins with the operator's watermark.
-// Lists follow their length.
+// Each list is prefixed with its length.
 const version1 = 1
 
 // MaxStateBytes limits the size of a version 1 state.
@@ -81,7 +81,8 @@ func (m *memoryState) commit() {
 	m.table.Committed()
 }
 
-// fits reports whether the version 1 state can grow by some bytes. It grows more slowly than the cells do, so it is measured only near the limit.
+// fits reports whether the version 1 state can grow by some bytes. The growth of the cells is an upper bound for that of the state,
+// so the state is encoded and measured only near the limit.
 func (m *memoryState) fits(r *Run, growth int) bool {
 	const tolerance = MaxStateBytes / 32
 	change := m.table.Bytes() - m.tableBytes
@@ -91,7 +92,7 @@ func (m *memoryState) fits(r *Run, growth int) bool {
 		return true
 	}
 	if max(change, m.freed) > tolerance {
-		r.State()
+		r.State() // updates m.stateBytes
 	}
 	return m.stateBytes+int64(growth) <= MaxStateBytes
 }
@@ -120,7 +121,7 @@ func (r *Run) version1Operators() []version1Operator {
 	return slices.Concat(windows, patterns, branchings, joins, rates)
 }
 
-// State returns the version 1 state of a run that New, Resume or Adopt has made. It lacks the operators that came with state tables.
+// State returns the version 1 state of a run that New, Resume or Adopt has made. It omits operators that are no version1Operator.
 func (r *Run) State() []byte {
 	// Rows may be on their way through the operators, so a second run with buffers of its own reads the cells.
 	reader := r.plan.newRun(r.table)
@@ -241,7 +242,7 @@ func (d *decoder) lists(element func(key []byte)) {
 	}
 }
 
-// eachCell visits the cells of a key space whose keys begin with a part, and enters that part.
+// eachCell visits the cells of a key space whose keys begin with a part, and sets Run.part for each.
 func (o *operatorBase) eachCell(space byte, visit func(rest, cell []byte)) {
 	o.scan(o.key(space), nil, func(key, cell []byte) bool {
 		visit(o.enterPart(key), cell)

@@ -167,7 +167,7 @@ func (o *rate) encodeSection(s *rateSection) []byte {
 func (o *rate) importRows(dec *decoder, put func(group, cell []byte)) {
 	width := len(o.q.From.Row)
 	if o.q.Window != nil {
-		width = len(o.q.Window.Row) + 2
+		width = len(o.q.Window.Row) + 2 // Window.EventTime and Window.Start
 	}
 	for range dec.count() {
 		x := dec.delayedRow()
