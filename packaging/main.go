@@ -4,8 +4,8 @@
 // Two runs on one commit with one version of Go give the same bytes: all files have the time of the commit. A commit with a
 // tag vVERSION gives packages of that version. Others add the time of the commit, so that a later commit is an upgrade.
 //
-// It runs in its own folder. It needs git and, for the man pages, a platform among its targets or a host that it can build
-// for. The packages are not signed.
+// It runs in its own folder. It needs git, and a host that can run selvedge, which generates the man pages.
+// The packages are not signed.
 package main
 
 import (

@@ -58,8 +58,8 @@ func (n *nearest) replaced(at int) {
 // maxRounds bounds approach. Most locations stop moving after one round.
 const maxRounds = 3
 
-// approach moves locations nearer to their users without losing any, because many cities may
-// serve the same users within the limit.
+// approach moves locations nearer to their users and keeps every served user within the latency limit.
+// Package cover ignores distance among cities that serve the same users.
 func (n *nearest) approach(choice *cover.Choice, step func(int, float64) error) error {
 	for range maxRounds {
 		moved := false
@@ -91,7 +91,7 @@ func (n *nearest) betterCity(choice *cover.Choice, at int) int {
 	for point := range n.points {
 		others[point] = n.firstDistance[point]
 		if n.first[point] == int32(at) {
-			others[point] = min(n.secondDistance[point], 2)
+			others[point] = min(n.secondDistance[point], 2) // the unit sphere's diameter replaces infinity
 		}
 		currentSum += n.weights[point] * n.firstDistance[point]
 	}

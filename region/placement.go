@@ -177,7 +177,7 @@ func (p *Placement) valueIn(key string, doc value.Value) value.Value {
 	return v
 }
 
-// Key returns the whole key of a new document that is written in a region, from the key that was given or generated.
+// Key returns the whole key (with its region prefix) of a new document that is written in a region, from the key that was given or generated.
 // The result begins with another region if the document belongs there.
 func (p *Placement) Key(region, key string, doc value.Value) (string, error) {
 	if _, whole := p.ofKey(key); whole {

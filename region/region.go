@@ -87,7 +87,7 @@ func SubjectOf(key string) (subject string, ok bool) {
 	return key[:len(region)+1+len(name)], true
 }
 
-// RecordKey returns the key of a subject's record. It is a hash, because the record outlives the subject's erasure.
+// RecordKey returns the key of the record that tracks a subject's move or erasure. It is a hash, because the record outlives the erasure.
 func RecordKey(subject string) string {
 	sum := sha256.Sum256([]byte(subject))
 	return hex.EncodeToString(sum[:16])
@@ -95,6 +95,6 @@ func RecordKey(subject string) string {
 
 // The states of a subject's record that block requests.
 const (
-	Moving = "moving"
-	Closed = "closed"
+	Moving = "moving" // its rows are being moved to another region
+	Closed = "closed" // it was erased, or has moved away
 )

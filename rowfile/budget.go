@@ -7,7 +7,7 @@ type Budget interface {
 	Check() error
 	// ReserveDecoder is called before each decoder that can take hundreds of MiB: zstd, zip, workbooks and Parquet. It may wait.
 	ReserveDecoder() error
-	// ReserveMemory is called before a reader of Parquet takes memory, with all that it then holds. It may wait.
+	// ReserveMemory is called before a reader of Parquet takes memory, with the total that the reader will hold afterwards. It may wait.
 	ReserveMemory(total int64) error
 	// ReserveDisk is called before bytes are written to a temporary file.
 	ReserveDisk(bytes int) error

@@ -24,7 +24,7 @@ type CSVOptions struct {
 	Null string
 	// EscapeFormulas puts an apostrophe before texts and column names that a spreadsheet would evaluate.
 	EscapeFormulas bool
-	// Lossless is a survey of the rows that will be written. With it, a reader that has the writer's Layout gets the same documents.
+	// Lossless is a Survey of the rows that will be written. With it, a reader that has the writer's Layout gets the same documents.
 	Lossless *Survey
 }
 

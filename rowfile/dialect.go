@@ -148,8 +148,8 @@ func (s *sample) mayBeOneColumn() bool {
 	return single >= s.fitting || !separated && !isAboveDigits(s.cells[above:])
 }
 
-// mayBePadded reports whether a space follows every delimiter of the header, or every delimiter of the rows. A fragment
-// of a quoted field that the space kept from being recognized counts as padded.
+// mayBePadded reports whether a space follows every delimiter of the header, or every delimiter of the rows. A space before
+// an opening quote makes the parser split that field at the delimiters inside it; those need no space after them.
 func (s *sample) mayBePadded() bool {
 	padded := func(records []record) bool {
 		spaces := 0

@@ -62,7 +62,7 @@ func findHeader(records [][]string) (header, error) {
 	return h, nil
 }
 
-// oneNameError counts the lines to skip from the line top.
+// oneNameError reports a header that names only one column. top is the line from which --skip-lines counts.
 func oneNameError(top, line, lastLine, width int) error {
 	return fmt.Errorf("line %d names only one of %d columns; want --skip-lines %d if it is a title, and --skip-lines %d if it is the header",
 		line, width, lastLine+1-top, line-top)

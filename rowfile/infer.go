@@ -16,7 +16,7 @@ type inference struct {
 	delimiter   byte
 	disregarded quoteLevel // quotes up to this level carry no information about types
 	option      byte       // the decimal sign of the options, or 0
-	decimal     byte       // the decimal sign on which the columns that show one agree, or 0
+	decimal     byte       // the decimal sign of the columns whose values prove one; 0 if there are none, or they disagree
 }
 
 // choice is the inferred type of a column, with any warning for the user.
@@ -160,7 +160,7 @@ var (
 	dateName = regexp.MustCompile(`(?i)(^|[ _-])(date|day|datum|timestamp)($|[ _-])`)
 )
 
-// withNumberAdvice warns of numbers that may not be meant as numbers, and of the gaps between them.
+// withNumberAdvice warns of numbers that may not be meant as numbers, and of empty fields among them.
 func (c choice) withNumberAdvice(name string, p profile, o Options) choice {
 	switch first := p.first(numberKinds); {
 	case p.only(1<<integer) && codeName.MatchString(name):

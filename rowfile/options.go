@@ -51,7 +51,7 @@ type Options struct {
 	// Layout is the member "csv" of the JSON file that describes an exported collection. With it CSV is read exactly as it was written.
 	Layout *Layout
 
-	// Review adds the warnings of a Review, and Fields are the names that the target collection has already.
+	// Review passes the rows to a Review, and adds its warnings. Fields gives it the field names that the target collection has already.
 	Review bool
 	Fields []string
 

@@ -19,7 +19,7 @@ const machinePrefix = 0xff
 
 var errMalformed = fmt.Errorf("%w: an object has a malformed record", ErrDamaged)
 
-// appendBytes doubles the capacity, because the small steps of append would copy a segment five times.
+// appendBytes appends data after its length. It grows the buffer by doubling, because the small steps of append would copy a segment five times.
 func appendBytes(to, data []byte) []byte {
 	if need := len(data) + binary.MaxVarintLen64; cap(to)-len(to) < need {
 		to = append(make([]byte, 0, len(to)+need+min(len(to), 16*segmentBytes)), to...)

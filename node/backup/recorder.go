@@ -58,7 +58,8 @@ type recorder struct {
 	mu       sync.Mutex
 	open     *openSegment // nil between generations
 
-	// latest has the last applied batch by its first stripe, under that stripe's lock. When these are durable, all are.
+	// latest has, for each stripe and under its lock, the last applied batch that had it as its lowest stripe.
+	// When these batches are durable, all applied batches are.
 	latest [len(stripeLocks{})]kv.Pending
 	// bypassed means that writers use the store directly, so latest is empty.
 	bypassed bool
@@ -279,12 +280,12 @@ func (r *recorder) abandon() {
 type position struct {
 	state      kv.Snapshot
 	generation *generation
-	next       segmentID
-	offset     int
+	next       segmentID // the segment that gets the first batch after the state
+	offset     int       // of that batch in the segment
 	timeMs     int64
 }
 
-// position takes a snapshot of the store, and waits until it is durable. Between generations the snapshot gets its own, without a log.
+// position takes a snapshot of the store, and waits until it is durable. Between generations the snapshot gets a new generation without a log.
 func (r *recorder) position() (*position, error) {
 	r.applying.Lock()
 	r.mu.Lock()

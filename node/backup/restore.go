@@ -72,8 +72,9 @@ func (c *catalog) ambiguityError() error {
 	return fmt.Errorf("the backup has several histories, because a clock was set back or two processes wrote to it: %s; choose one with --generation", c.coverage())
 }
 
-// currentGeneration returns the generation of the last snapshot or its last successor, and the end of any other log that seems newer. The times of the uploads
-// tell a second writer, which is an error, from a predecessor whose clock was ahead.
+// currentGeneration returns the generation of the last snapshot, or the last one that continues it through links.
+// laterLog is the end of any other log that seems newer. Upload times distinguish a concurrent writer, which is an error,
+// from an earlier writer whose clock was ahead.
 func (c *catalog) currentGeneration() (name string, laterLog time.Time, err error) {
 	last := c.lastSuccessor(c.snapshots[len(c.snapshots)-1])
 	name = last.next.generationName()
@@ -118,7 +119,7 @@ func (c *catalog) newest(generation string) (timeMs int64) {
 	return timeMs
 }
 
-// bases returns the last start before a time for each generation that covers it.
+// bases returns the last snapshot or link up to timeMs, for each generation that covers that time.
 func (c *catalog) bases(timeMs int64, generation string) (found []snapshotEntry) {
 	tried := map[uint64]bool{}
 	for _, s := range slices.Backward(c.starts) {

@@ -11,7 +11,7 @@ import (
 // orphanGrace is how long a chunk without a snapshot stays, because another process may be writing that snapshot.
 const orphanGrace = 24 * time.Hour
 
-// prune deletes what no time within the retention needs. It runs right after a snapshot, and keeps the last one before the retention.
+// prune deletes what no time within the retention needs. It runs right after a snapshot, and keeps the last snapshot from before that period.
 func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Duration) error {
 	c, err := r.catalog(ctx)
 	if err != nil {
@@ -31,7 +31,7 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 }
 
 // expire returns the snapshots that stay, and the names of the manifests (with the links) and segments that no time after the cutoff needs.
-// Generations can overlap, so each one that reaches the cutoff keeps its own base.
+// Generations can overlap, so each one that reaches the cutoff keeps its own base: the snapshot onto which its log is replayed.
 func (c *catalog) expire(cutoffMs int64) (kept []snapshotEntry, manifests, segments []string) {
 	isOld := func(o Object, timeMs int64) bool { return max(timeMs, o.Modified.UnixMilli()) <= cutoffMs }
 	needsBase := map[uint64]bool{}

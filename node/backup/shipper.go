@@ -25,8 +25,8 @@ type Config struct {
 	CheckSnapshot func(state kv.Reader) error
 	// OnSnapshot receives the time of each complete snapshot.
 	OnSnapshot func(timeMs int64)
-	// SaveGapStart stores the time of the first start that no snapshot has followed, or 0. GapStartMs is what an earlier
-	// shipper has stored, so that the lag keeps growing across restarts.
+	// SaveGapStart stores when the shipper began to run without a complete snapshot (the gap), and 0 after a snapshot.
+	// GapStartMs is what an earlier shipper has stored, so that the lag keeps growing across restarts.
 	SaveGapStart func(timeMs int64)
 	GapStartMs   int64
 
@@ -83,7 +83,7 @@ func (s *Shipper) DB() kv.DB {
 	return s.recorder
 }
 
-// Lag is the age of the newest state that can be restored. Before the first snapshot it is the age of the gap.
+// Lag is the age of the newest state that can be restored. Before the first snapshot it is the age of the gap; see Config.SaveGapStart.
 func (s *Shipper) Lag() time.Duration {
 	return time.Duration(max(s.cfg.Env.Clock.WallMs()-s.coveredMs.Load(), 0)) * time.Millisecond
 }

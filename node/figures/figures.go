@@ -36,13 +36,14 @@ type Figure struct {
 // Span is a time range that ends now.
 type Span struct {
 	Name string
-	ring int
+	ring int // index into rings
 	rows int64
 }
 
 // Spans lists all spans, shortest first.
 var Spans = []Span{{"minutes", 0, 60}, {"hour", 0, 360}, {"day", 1, 720}, {"month", 2, 744}}
 
+// rings describes one ring buffer for each resolution: the milliseconds of a step, and the number of steps kept.
 var rings = []struct{ step, slots int64 }{{Interval.Milliseconds(), 360}, {2 * time.Minute.Milliseconds(), 720}, {time.Hour.Milliseconds(), 744}}
 
 // row holds the figures of one step. The zero row is empty.

@@ -85,7 +85,7 @@ func (c *clients) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 		hr.Header.Del(name)
 	}
 	if hops > 2 {
-		_ = env.Sleep(hr.Context(), c.cfg.Env.Clock, recheckInterval<<(min(hops, maxHops)-3)) // the machines will agree in a moment
+		_ = env.Sleep(hr.Context(), c.cfg.Env.Clock, recheckInterval<<(min(hops, maxHops)-3)) // back off until the machines agree on the route
 	}
 	c.route(w, hr, hops)
 }

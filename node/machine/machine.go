@@ -67,7 +67,7 @@ type Config struct {
 // About is what a machine tells the others about itself.
 type About struct {
 	Version string   `json:"version"`
-	Level   uint32   `json:"level"` // of features
+	Level   uint32   `json:"level"` // the feature level of its version; see package feature
 	Mesh    []string `json:"mesh"`  // addresses at which other locations may reach it
 }
 
@@ -105,13 +105,14 @@ type Ownership struct {
 	Mesh    env.Net // to and from other locations
 	// ClockChecked says that this machine's clock has lately agreed with the trusted one of the previous owner.
 	ClockChecked bool
-	// Takeover is false only if all machines that answer are starting.
+	// Takeover means that the location was already running: Start has returned on this machine, or on another that answers.
 	Takeover bool
 }
 
 // Location is the running location.
 type Location interface {
 	Gateway() *gateway.Server
+	// ClockTrusted reports whether the location's checks of its wall clock find nothing wrong.
 	ClockTrusted() bool
 	// ServeFollower starts a connection, and returns when it has ended.
 	ServeFollower(*rpc.Conn)

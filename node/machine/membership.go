@@ -60,7 +60,7 @@ const (
 	StateOwner    = "owner"
 	StateFollower = "follower"
 	StateJoining  = "joining" // it copies the data or catches up, and does not count towards a majority yet
-	StateDrained  = "drained" // it follows and votes, but neither owns nor asks for clients
+	StateDrained  = "drained" // it follows and votes, but avoids owning, and tells load balancers that it is not ready
 	StateDown     = "down"    // it does not answer, or cannot use its disk
 )
 

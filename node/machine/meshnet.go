@@ -33,8 +33,8 @@ func (r meshRouter) deliver(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// meshNet is the network of one owner. An owner that has a successor, as after a pause, sends nothing on it: other
-// locations would take its answers for current, and the successor for a clone.
+// meshNet is the network of one owner. An owner that was deposed, for example while its process was paused, sends nothing on it:
+// other locations would take its answers for current, and the new owner for a second copy of the location.
 type meshNet struct {
 	cfg   *Config
 	state *state

@@ -113,7 +113,7 @@ func (l *lifecycle) serve(ctx context.Context, owner *replicated.Owner, location
 	return err
 }
 
-// handOver passes the leadership on if this machine is unfit to own and another is not. It reports whether it did.
+// handOver passes the leadership on if this machine is unfit to own and another is fit. It reports whether it did.
 func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) bool {
 	reason := l.state.load().unfit()
 	if reason == "" || !replica.IsLeader() {

@@ -23,10 +23,10 @@ type PurgeRequest struct {
 
 	FabricID string   `json:"fabric"`
 	Region   string   `json:"region"`
-	Subjects []string `json:"subjects"`
+	Subjects []string `json:"subjects"` // the erased persons, as hashes
 }
 
-// Purge returns when every member has cut its log and purged its files. Any machine can call it. The error names a machine that has not.
+// Purge returns when every member has truncated its log and purged its files. Any machine can call it. The error names a machine that has not.
 func (m *Machine) Purge(ctx context.Context, r PurgeRequest) error {
 	v := m.state.load()
 	if v.replica == nil {
@@ -56,7 +56,7 @@ func (m *Machine) Purge(ctx context.Context, r PurgeRequest) error {
 
 var errNoReplica = errors.New("the machine takes no part in the shared log at present")
 
-// awaitIndex waits until a member has an entry, because a cut of the log would otherwise make it copy the store.
+// awaitIndex waits until a member has an entry, because truncating the log would otherwise make it copy the store.
 func (ps *peers) awaitIndex(ctx context.Context, id string, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -106,7 +106,7 @@ func (s *state) pause(ctx context.Context, v *view, limit time.Duration) {
 // holdTimeout is how long a client waits for an owner before it is refused.
 const holdTimeout = 10 * time.Second
 
-// hold repeats an attempt to reach the owner until it reports success.
+// hold repeats an attempt to reach the owner until one succeeds. It gives up after holdTimeout, or when the machine stops.
 func (s *state) hold(ctx context.Context, attempt func(*view) bool) bool {
 	clock := s.cfg.Env.Clock
 	for deadline := clock.Monotonic() + holdTimeout; ctx.Err() == nil && clock.Monotonic() < deadline; {
@@ -128,15 +128,15 @@ type report struct {
 	Self         replicated.Member   `json:"self"`
 	Group        uint64              `json:"group"`
 	Members      []replicated.Member `json:"members"` // empty without a replica
-	Index        uint64              `json:"index"`
+	Index        uint64              `json:"index"`   // its position in the shared log
 	Started      bool                `json:"started"`
 	Leader       bool                `json:"leader"`
 	Serving      bool                `json:"serving"`
 	Copying      bool                `json:"copying"`
 	Drained      bool                `json:"drained"`
-	Hanging      bool                `json:"hanging"`
+	Hanging      bool                `json:"hanging"` // a write to its disk makes no progress
 	Damaged      bool                `json:"damaged"`
-	Unfit        string              `json:"unfit"`
+	Unfit        string              `json:"unfit"` // why it should not be the owner; empty if it may
 	FreeBytes    int64               `json:"freeBytes"`
 	WallMs       int64               `json:"wallMs"`
 	ClockTrusted bool                `json:"clockTrusted"`

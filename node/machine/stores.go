@@ -168,7 +168,7 @@ func setDataAside(cfg *Config) error {
 	return setAside(cfg, movingFolder)
 }
 
-// setAside moves a folder into DamagedFolder, under the time.
+// setAside moves a folder into DamagedFolder, and names it after the current Unix time in milliseconds.
 func setAside(cfg *Config, folder string) error {
 	fs, damaged := cfg.FS, cfg.FS.PathJoin(cfg.Data, DamagedFolder)
 	if err := errors.Join(fs.MkdirAll(damaged, 0o700), disk.SyncDir(fs, cfg.Data)); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// The log keeps a share of the disk, up to a limit, for a machine that is down.
+// The log entries that are kept for a machine that is down may fill 1/retainedShare of the disk, up to maxRetainedBytes.
 const (
 	retainedShare    = 32
 	maxRetainedBytes = 4 << 30
@@ -69,7 +69,7 @@ func (u *upkeep) pollNewLeader() {
 	}
 }
 
-// checkDamaged reports files that were set aside until an operator deletes them, because the new copy arrives too soon for an alert.
+// checkDamaged keeps view.damaged set until an operator deletes DamagedFolder, because the repair itself ends too soon to trigger an alert.
 func (u *upkeep) checkDamaged() error {
 	damaged, err := disk.Exists(u.cfg.FS, u.cfg.FS.PathJoin(u.cfg.Data, DamagedFolder))
 	if err == nil && damaged != u.state.load().damaged {

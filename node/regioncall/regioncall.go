@@ -22,7 +22,7 @@ type Request struct {
 	Method                 string
 	From                   string        // the calling location
 	At                     string        `json:",omitempty"` // the location that must answer; empty for any member
-	System, Parent         clock.Vector  `json:",omitempty"` // what the caller has seen of these fabrics
+	System, Parent         clock.Vector  `json:",omitempty"` // what the caller has seen of the system fabric and of the region's parent fabric
 	Timeout                time.Duration `json:",omitempty"`
 	Body                   []byte        `json:"-"`
 }

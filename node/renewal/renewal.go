@@ -95,6 +95,7 @@ func (k *Keeper) Fixed(audience string, expires time.Time) {
 }
 
 // Pair keeps a certificate and key for clients, and returns the TLS configuration that serves them.
+// key is the configuration key for messages; certificate and private are the names of the two files.
 func (k *Keeper) Pair(key, certificate, private string) (*tls.Config, error) {
 	var current atomic.Pointer[tls.Certificate]
 	err := k.Keep(Source{Of: "clients", Key: key, Files: []string{certificate, private}, Take: func(files [][]byte) error {

@@ -224,7 +224,7 @@ func (a *analysis) firstPlaced(ops ...ast.Operation) string {
 
 func (a *analysis) touchesPlaced(ops ...ast.Operation) bool { return a.firstPlaced(ops...) != "" }
 
-// leakedKeyRegion returns a region whose policy would be broken by sending ops to the region here, because ops contain one of its keys, or "".
+// leakedKeyRegion returns a region other than here that has a key in ops and whose policy forbids sending that key out, or "".
 func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner string) {
 	var search func(v value.Value) bool
 	isKey := func(text string) bool {

@@ -15,7 +15,7 @@ type cutter struct {
 	*analysis
 	parts    []*Part
 	once     ast.Set    // variables that have one value for the whole query
-	portable ast.Set    // those of them that each region can compute for itself
+	portable ast.Set    // the variables in once that each region can compute for itself
 	prelude  []*ast.Let // their definitions, in order
 }
 

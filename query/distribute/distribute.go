@@ -31,11 +31,11 @@ import (
 type Config struct {
 	Reader  rows.Reader // the fabric's definitions, as the caller sees them
 	Bind    value.Value
-	Regions []region.Region // by name
-	Member  []string        // the regions that have this location
+	Regions []region.Region // sorted by name
+	Member  []string        // the regions of which this location is a member
 	// Confined means that the caller has selected the one entry of Regions, so the rows of other regions do not count.
 	Confined  bool
-	FullCount bool
+	FullCount bool // the caller also wants the number of rows before the last LIMIT
 	// Hides reports whether the caller reads a field as null. It may be nil.
 	Hides func(collection, field string) bool
 }

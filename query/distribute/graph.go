@@ -11,7 +11,7 @@ import (
 
 // walk describes which regions a graph traversal or a path search reads.
 type walk struct {
-	placed *rows.Collection // of some edges, or of a constant start; nil if there is none
+	placed *rows.Collection // a placed edge collection, or the placed collection of a constant start vertex; nil if there is none
 	// followable means that all edges that lead on from a vertex are global or in one region. The executor then notices when the walk
 	// leaves its region.
 	followable bool

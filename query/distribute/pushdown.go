@@ -84,7 +84,7 @@ func (p *pushdown) push(o ast.Operation) {
 	switch x := o.(type) {
 	case *ast.Sort:
 		keys := slices.Clone(x.Keys)
-		for i, k := range keys { // a key is evaluated again for the merge, unless it is stored
+		for i, k := range keys { // a computed key goes into a variable, so that it is not evaluated again for the merge
 			if _, constant := p.constant(k.Expr); !constant && rootOf(k.Expr) == nil {
 				stored := p.variable("key")
 				p.push(&ast.Let{Var: stored, Expr: k.Expr})

@@ -33,8 +33,8 @@ func provesMatch(e ast.Expr, want bool) bool {
 	return false
 }
 
-// truthGuard is the guard of an expression that is used as a truth value. An attribute must be a boolean there, because the
-// text "false" would count as true.
+// truthGuard is the guard of an expression that is used as a truth value. A caller's attribute (@name) must be a boolean there,
+// because the text "false" would count as true.
 func truthGuard(e ast.Expr) ast.Expr {
 	if _, ok := e.(*ast.Param); ok {
 		return call(fn.Comparable, e, literal(e, value.Bool(true)))

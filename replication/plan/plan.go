@@ -101,7 +101,7 @@ func (p *Plan) Links(o clock.Origin) []clock.Origin {
 	return out
 }
 
-// Nearest returns the other members, nearest first, or nil if o is not in the plan.
+// Nearest returns the other members, nearest first, or nil if o is not in the plan. A full mesh has no delays, and lists them by origin.
 func (p *Plan) Nearest(o clock.Origin) []clock.Origin {
 	at, ok := p.find(o)
 	if !ok {
