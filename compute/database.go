@@ -36,7 +36,7 @@ type Database interface {
 	Unsubscribe(ctx context.Context, stream, subscription string) error
 	// Backlog counts the unacknowledged messages of a subscription.
 	Backlog(ctx context.Context, stream, subscription string) (int64, error)
-	// AwaitSecondCopy waits until another location has some commits on disk, unless the fabric has only one.
+	// AwaitSecondCopy waits until another location has these commits on disk, unless the fabric has only one location.
 	AwaitSecondCopy(ctx context.Context, commits clock.Vector) error
 	// CheckStorage fails while the tenant has used up its storage.
 	CheckStorage(ctx context.Context) error
@@ -57,7 +57,7 @@ type Tx interface {
 	Storage() *fabric.Tx
 	// Publish publishes messages with the commit.
 	Publish(ctx context.Context, stream string, messages []consumer.Message) error
-	// RunSinkQuery runs a saved query. It refuses one that a caller with limited rights has changed. result has the first rows, separated
+	// RunSinkQuery runs a saved query. It refuses one that a user with limited rights has edited. result has the first rows, separated
 	// by commas, and more reports that there are others.
 	RunSinkQuery(ctx context.Context, name string, bind value.Value) (result []byte, more bool, err error)
 	// CallFunction calls the function TxOptions.As, and records the call in its log.

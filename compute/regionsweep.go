@@ -14,9 +14,9 @@ import (
 // sweepMargin covers the offset between clocks, and the time in which a supervisor reacts to a change.
 const sweepMargin = 10 * time.Second
 
-// SweepRegion removes the subscriptions of a region that no definition needs. It first waits until this location has all earlier
-// definitions, because a subscription can arrive before its definition. It also waits until all locations know of the drop, because one that does
-// not would declare the subscription again and repeat its messages.
+// SweepRegion removes the subscriptions of a region that no function or pipeline needs. It first waits until this location has all earlier
+// definitions of those, because a subscription can arrive before its definition. It also waits until all locations know that the definition was
+// dropped. Otherwise one of them would declare the subscription again and repeat its messages.
 func (e Env) SweepRegion(ctx context.Context, obsolete func() ([]SubscriptionID, error), remove func(context.Context, SubscriptionID) error) error {
 	candidates, err := obsolete()
 	if err != nil || len(candidates) == 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Member is a running region at one location. It has no state of its own.
+// Member is one location's replica of a region. It keeps all its state in the fabric.
 type Member struct {
 	Fabric *fabric.Fabric
 	Clock  env.Clock
@@ -27,7 +27,7 @@ const (
 	maxReplyPoll = 100 * time.Millisecond
 )
 
-// inspect reads the current state, and returns when that is durable.
+// inspect takes a snapshot of the current state, waits until it is durable, and passes it to read.
 func inspect[T any](ctx context.Context, m *Member, read func(*State) (T, error)) (result T, err error) {
 	s := openView(m.Fabric.Core(), m.Fabric.Scope.Region, m.Clock.WallMs())
 	defer s.Close()
@@ -47,7 +47,7 @@ func isStale(err error) bool {
 	return errors.As(err, &e) && (e.Code == fabric.RevConflict || e.Code == fabric.Conflict || e.Code == fabric.KeyExists && e.Collection == reserved.Subjects)
 }
 
-// commit plans and commits a transaction, again after a concurrent change.
+// commit plans and commits a transaction. It plans again after a concurrent change.
 func (m *Member) commit(ctx context.Context, plan func(*State) (*fabric.Transaction, error)) error {
 	for {
 		t, err := inspect(ctx, m, plan)

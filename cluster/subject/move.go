@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Offer carries a subject to its target. The source has rewritten the documents, so the target never sees the old name.
+// Offer carries a subject to the target region. The source region has rewritten the documents, so the target never sees the old name.
 type Offer struct {
 	From      Link       `json:"from"`
 	To        string     `json:"to"`
@@ -107,6 +107,7 @@ func (s *State) offer(name, newName string) (*Offer, error) {
 	return s.offerDocuments(name, newName)
 }
 
+// offerDocuments returns the offer with a subject's documents under the new name, or with the reason why they cannot move.
 func (s *State) offerDocuments(name, newName string) (*Offer, error) {
 	e := export{view: s.view, from: name, to: newName}
 	o, err := &Offer{From: LinkTo(name), To: newName}, e.run()

@@ -82,7 +82,7 @@ func Collect(last Link, fetch func(Link) Part) Receipt {
 	return receipt
 }
 
-// ClosedRecord is an item of the list that a restore applies.
+// ClosedRecord identifies an erased or moved subject. A restore takes a list of these, so that a backup does not bring them back.
 type ClosedRecord struct {
 	Record   string `json:"record"`
 	ClosedMs int64  `json:"closed"`

@@ -16,6 +16,7 @@ import (
 const (
 	recordVersion = 1
 
+	// Key prefixes in reserved.Confirmations; see the package comment.
 	activePrefix       = "a:"
 	purgePrefix        = "p:"
 	confirmationPrefix = "c:"
@@ -24,7 +25,7 @@ const (
 // Link identifies a subject without its name.
 type Link struct {
 	Region string `json:"region"`
-	Record string `json:"record"`
+	Record string `json:"record"` // the hash of the name
 }
 
 // LinkTo returns the link to the subject with a name.
@@ -51,8 +52,8 @@ type record struct {
 	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the log's retention to pass
 	Notified  bool           `json:"notified,omitempty"`  // the Links know of the erasure, and of Now
 	Removed   bool           `json:"removed,omitempty"`   // documents and name are gone
-	Round     int            `json:"round,omitempty"`     // of purges
-	Confirmed []Confirmation `json:"confirmed,omitempty"`
+	Round     int            `json:"round,omitempty"`     // each erasure begins a new round of purges
+	Confirmed []Confirmation `json:"confirmed,omitempty"` // empty until all members have purged
 
 	hash  string
 	rev   string // empty if there is no record
@@ -79,7 +80,7 @@ type State struct {
 	members member.Table
 }
 
-// Open returns the state of a core that the caller drives. The collections of the package must exist before a plan is committed.
+// Open returns the state of a core that the caller drives, as in the simulator. The collections of the package must exist before a plan is committed.
 func Open(core *fabric.Core, regionName string, wallMs int64) *State {
 	s := openView(core, regionName, wallMs)
 	s.self, s.members = core.Self(), core.Members()

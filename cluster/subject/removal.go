@@ -28,7 +28,7 @@ func removals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
 
 type documentID struct{ collection, key string }
 
-// removalBatch walks references depth first, so that a batch which ends early removes no document that is still referred to.
+// removalBatch walks references depth first, so that a batch which ends early leaves no dangling reference.
 type removalBatch struct {
 	view     *fabric.View
 	name     string
@@ -37,7 +37,7 @@ type removalBatch struct {
 	planned  map[documentID]bool // false while the document waits for the root of the walk
 	updates  []fabric.Write
 	removals []fabric.Write
-	cycle    []fabric.Write // these can go only together with the root of the walk
+	cycle    []fabric.Write // removals in a reference cycle, which must commit together with the root of the walk
 }
 
 func (b *removalBatch) fill() error {

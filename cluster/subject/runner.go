@@ -183,7 +183,7 @@ func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string
 
 func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 	var due []Purge
-	var endings []*fabric.Transaction
+	var endings []*fabric.Transaction // these finish the purges that all members have confirmed
 	core := r.Fabric.Core()
 	hashes, err := inspect(ctx, &r.Member, func(s *State) (_ []string, err error) {
 		if due, endings, err = s.Purges(); err != nil {
@@ -202,7 +202,7 @@ func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 	return len(hashes) > 0, errors.Join(r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
 }
 
-// purge purges and confirms the due subjects with one value of Now.
+// purge purges and confirms the due subjects whose Purge.Now equals now.
 func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now bool) error {
 	var hashes []string
 	byHash := map[string]Purge{}

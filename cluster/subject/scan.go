@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These scans read the store, because a view hides expired documents and orphans, which an erasure must find.
+// These scans read the store, because an erasure must also find what a fabric.View hides: expired documents, and orphans (documents
+// whose foreign key refers to a missing one).
 
 // errEnough ends a scan early.
 var errEnough = errors.New("the scan has found enough")
@@ -25,6 +26,7 @@ func filedUnder(name, key string) bool {
 	return ok && (rest == "" || rest[0] == ':')
 }
 
+// placedCollections lists the document collections whose rows are stored in regions, without materialized queries.
 func placedCollections(v *fabric.View) (placed []*fabric.Collection) {
 	for _, name := range v.Listed() {
 		if c, ok := v.Collection(name); ok && c.Placement != nil && c.HoldsDocuments() && !c.Derived {

@@ -10,8 +10,8 @@ import (
 // Step is what a member does next for a subject. At most one field is set; none means that it waits.
 type Step struct {
 	Commit *fabric.Transaction
-	Offer  *Offer    // for Import at the target; its answer is for Answered
-	Notify []Erasure // each for Erase at its region; Notified follows when all are Settled there
+	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to Answered
+	Notify []Erasure // the caller passes each to Erase at its region, and calls Notified when all are Settled there
 	Done   bool      // the subject is no longer active
 }
 
@@ -95,7 +95,7 @@ func (s *State) removal(r *record, name string) (*fabric.Transaction, error) {
 type Erasure struct {
 	Link
 	Name string `json:"name,omitempty"` // spares the search for it
-	Now  bool   `json:"now,omitempty"`
+	Now  bool   `json:"now,omitempty"`  // the purge does not wait for the log's retention to pass
 	// Earlier says that this is an earlier name of a subject whose erasure is stable. Without it, a moved name is left alone,
 	// and the caller follows Part.Next.
 	Earlier bool `json:"earlier,omitempty"`

@@ -34,11 +34,11 @@ func ID(parts ...string) string {
 // Config describes one call of an action.
 type Config struct {
 	Tenant, ID string
-	Hosts      []string
+	Hosts      []string // those that fetch may reach
 	Sender     *requests.Sender
 	Clock      env.Clock
 	Transact   Transact
-	// Wait runs a blocking function, and releases the tenant's CPU slot meanwhile.
+	// Wait releases the tenant's CPU slot while it runs a blocking function.
 	Wait func(context.Context, func())
 	// RecordFetch is set for a trial. It gets the arguments of each fetch, which then fails. Timers of a trial fire without delay.
 	RecordFetch func(arguments []byte) error
@@ -55,7 +55,7 @@ type Call struct {
 	instance int          // the part of bytes that the JavaScript instance takes
 	open     *transaction // nil between transactions
 
-	fetched     int
+	fetched     int // requests so far, for MaxFetches
 	pending     map[int]pendingFetch
 	connections chan struct{} // has an element for each request in flight
 	outcomes    chan outcome

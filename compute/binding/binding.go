@@ -1,5 +1,7 @@
 // Package binding declares what functions can use besides their event: the methods that a host answers.
 //
+// A function is called with three arguments: its event, the object db, and a context with the other objects and the properties.
+//
 // The engine builds its JavaScript objects from these declarations, package api/functions checks
 // arguments against them, and the reference page and the TypeScript types are generated from
 // them.
@@ -26,7 +28,7 @@ type Method struct {
 	Params       []Parameter
 	Generic      string // type parameters in TypeScript
 	Returns      string // the result type in TypeScript
-	Reads        bool   // it changes nothing
+	Reads        bool   // it changes nothing, unless it runs a query that writes
 	Doc          string
 	// Example is an expression and Result its value as JSON. A test runs them against the
 	// data on the reference page.

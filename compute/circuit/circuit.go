@@ -10,7 +10,7 @@
 //
 // # Guarantees
 //
-//   - After Flush, the changes so far add up to the result of the query over the documents that were set, in whatever order.
+//   - After Flush, the changes so far add up to the result of the query over the documents that were set, in any order.
 //   - After Flush, all state is in the cells. Their keys begin with a byte below FreePrefix.
 //   - A row is retracted before another one with its ID is added.
 //
@@ -42,14 +42,14 @@ type Change struct {
 	ID      string
 	Value   value.Value
 	Weight  int64
-	Ordinal int // the number of the row among those of its document, if the circuit is a source alone
+	Ordinal int // the number of the row among those of its document, if the only operator is a source
 }
 
 // Failure is a document or an intermediate row that the query cannot be evaluated for. It adds nothing to the result.
 type Failure struct {
 	Collection, Key string      // of a document
 	Row             value.Value // the values of an intermediate row, if Key is empty
-	Err             error       // nil when an earlier failure has ended
+	Err             error       // nil to retract an earlier failure
 }
 
 // Output receives what a circuit computes. An error stops the circuit.

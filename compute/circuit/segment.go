@@ -106,6 +106,7 @@ func textSize(v value.Value, limit int) int {
 	return size
 }
 
+// documentStep is the loop over a collection. It adds the document's key to the row ID.
 func documentStep(e *evaluation, next int, id string) { e.run(next, id+e.document+"\x00") }
 
 func filterStep(holds closure.Test) step {

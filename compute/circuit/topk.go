@@ -15,15 +15,15 @@ import (
 type topK struct {
 	prefix      byte
 	offset, end int64
-	width       int
+	width       int // the number of values in a row
 	distinct    bool
 }
 
 // ranking is one partition of a topK during a change.
 type ranking struct {
 	circuit *Circuit
-	space   []byte
-	size    int64 // before the change
+	space   []byte // the key prefix of its cells
+	size    int64  // before the change
 }
 
 func (t *topK) connect(c *Circuit, next receiver) receiver {
@@ -58,6 +58,7 @@ func (t *topK) change(c *Circuit, r row, weight int64, next receiver) {
 	} else {
 		c.cells.Put(p.space, appendText(appendText(binary.AppendVarint(nil, p.size+weight), lastSkipped), lastTaken))
 	}
+	// The output is the first end rows (taken) minus the first offset rows (skipped), so a row that enters or leaves both changes nothing.
 	pass := func(id, cancelledBy string, weight int64) {
 		switch id {
 		case "", cancelledBy:

@@ -1,7 +1,8 @@
 // Package circuitrunner feeds a circuit with the documents and the change feed of a fabric, for live and materialized queries.
 //
-// A build scans the sources in key order and applies their changes in between, so a long one does not lose its position in the
-// log. A scan reads ahead of that position. The result is exact once the position has passed all that was read ahead: it is then
+// A build computes the first result. It alternates between scanning the source collections in key order and applying their changes,
+// so that a long build does not lose its position in the log.
+// A scan reads ahead of that position. The result is exact once the position has passed all that was read ahead: it is then
 // that of the query after one transaction, in the order in which this location applied them.
 //
 // A step is one bounded batch of this work. Cells are the entries of the key-value table that holds the circuit's state.
@@ -27,8 +28,8 @@ const (
 	stepBytes     = 4 << 20
 )
 
-// A larger change is committed in parts of this size, between two documents. The changes of one document are divided at twice
-// the size.
+// A step whose uncommitted output reaches one of these limits commits it as a part, before the next document. At twice the limit
+// it commits even in the middle of a document.
 const (
 	PartRows  = 20_000
 	PartBytes = 16 << 20
@@ -217,7 +218,7 @@ func (r *Runner) apply(change *fabric.FeedChange) error {
 	return r.set(change.Collection, change.Key, text)
 }
 
-// expired reports whether a document has expired. The feed reports no expiry for a document that was merged after its time.
+// expired reports whether a document has expired. The feed reports no expiry for a document that had expired before it replicated here.
 func (r *Runner) expired(collection string, text []byte) bool {
 	coll, ok := r.fabric.Collection(collection)
 	if !ok || !coll.Expiring() {
@@ -259,7 +260,7 @@ func (r *Runner) scan(collection string) error {
 
 // set passes a document to the circuit, or with a nil text its removal.
 func (r *Runner) set(collection, key string, text []byte) error {
-	if r.fillsParts(1) { // a restart repeats the transaction, which changes nothing for the documents before this one
+	if r.fillsParts(1) { // a restart replays the whole transaction, which is harmless because Circuit.Set is idempotent
 		if err := r.circuit.Flush(); err != nil {
 			return err
 		}

@@ -51,7 +51,7 @@ func readPosition(ctx context.Context, parent *fabric.Fabric, id string) (p Posi
 	return p, clock.VectorOf(clock.Row{Origin: d.Stamp.Origin, Time: d.Stamp.Time}), err
 }
 
-// Receive commits a batch on the machine that runs the parent. It returns the position once awaitCopy has confirmed it.
+// Receive commits a batch on the machine that runs the parent. It returns the position once awaitCopy has confirmed that a second location has it.
 func Receive(ctx context.Context, parent *fabric.Fabric, b *Batch, awaitCopy func(context.Context, clock.Vector) error) (Position, error) {
 	if len(b.Cursor.Keys) > 0 {
 		if err := b.commit(ctx, parent); err != nil {

@@ -85,11 +85,11 @@ func (c Content) Check(r region.Region, target string) error {
 type Row struct {
 	Version int `json:"version"`
 	Content
-	Target  string `json:"target"`
+	Target  string `json:"target"`            // a collection or stream of the parent
 	Table   bool   `json:"table,omitempty"`   // the target is a collection
 	Value   string `json:"value"`             // JSON
 	Depth   int    `json:"depth,omitempty"`   // see consumer.Depth
-	Subject string `json:"subject,omitempty"` // the data subject whose erasure removes the row
+	Subject string `json:"subject,omitempty"` // the person whose data erasure also removes the row
 
 	// Only a message has these.
 	Key        string `json:"key,omitempty"`

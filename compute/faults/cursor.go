@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// cursors holds a document {retried: "ID ID"} for each owner, beside the strong documents of schedules and timers. The keys cannot collide,
+// cursors holds a document {retried: "ID ID"} for each owner, beside the documents of schedules and timers. The keys cannot collide,
 // because no function has an empty name.
 const cursors = reserved.Schedules
 

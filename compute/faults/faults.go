@@ -4,12 +4,13 @@
 // # Guarantees
 //
 //   - A fault is retried at most once across all locations. The transaction of the retry advances a cursor in a strong document, which only
-//     one location at a time, its home, may write. An action runs before that transaction, so a crash or a concurrent retry can repeat it.
+//     one location at a time, its home, may write. An action (a function with its own transactions) runs before that transaction,
+//     so a crash or a concurrent retry can repeat it.
 //   - Only faults with delivery.Tag.Fault are retried. A retry has the owner's rights and secrets, and any writer can publish to the stream.
 //   - A retry that fails leaves a new fault, which a later run retries.
 //   - Faults stay in their stream.
 //
-// A retry fails with HomeUnreachable while the home of the cursor is away. All errors are those of package errcode.
+// A retry fails with HomeUnreachable while the home of the cursor cannot be reached. All errors are those of package errcode.
 package faults
 
 import (
@@ -58,7 +59,7 @@ type Result struct {
 	Retried int // the function has handled the event, or the request is queued again
 	Failed  int // the function has failed again, and there is a new fault
 	Skipped int // the fault is before Range.Since, has no event that the owner can handle, or is unmarked
-	// Unmarked counts the faults that are skipped only for lack of the tag: a client or an earlier version wrote them.
+	// Unmarked counts the faults that are skipped only for lack of delivery.Tag.Fault: a client or an earlier version wrote them.
 	Unmarked int
 	// Until is set if more faults remain. Passing it to the next call leaves out the faults that arrive during the run, so that the run ends.
 	Until string
@@ -101,7 +102,7 @@ type run struct {
 	env    compute.Env
 	owner  Owner
 	since  int64
-	passed cursor // includes skipped faults, which are stored with the next transaction
+	passed cursor // the faults that this call has visited, including skipped ones; the next transaction stores it
 	result Result
 }
 
@@ -230,7 +231,7 @@ func (r *run) commit(ctx context.Context, fault *delivery.Message, as *function.
 	return err
 }
 
-// advance adds the passed faults to the stored cursor. It reports whether that cursor was still before a fault, which may be nil.
+// advance adds the passed faults to the stored cursor. open reports that fault is not nil and has not been retried yet.
 func (r *run) advance(tx compute.Tx, fault *delivery.Message) (open bool, err error) {
 	stored, _, err := readCursor(tx.Storage().View(), &r.owner)
 	if err != nil {

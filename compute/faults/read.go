@@ -62,8 +62,8 @@ func (r *run) read(until string) (page, error) {
 	return page{faults: got.Messages, until: until, more: got.More}, err
 }
 
-// messageOf is the inverse of consumer.Event. found is false if the value is no such event, or if the fault was too large for the content and the
-// source has deleted the message.
+// messageOf is the inverse of consumer.Event. found is false if the value is no such event, or if the fault omits an oversized payload and the
+// source stream has deleted the message.
 func messageOf(f *fabric.Fabric, event value.Value) (source string, m stream.LeasedMessage, found bool, err error) {
 	member := func(name string) value.Value {
 		v, _ := event.Get(name)

@@ -71,9 +71,9 @@ type Function struct {
 
 	// These options need feature.Applications.
 	Strict      bool     // unsupported locale options and unhandled rejections fail the call
-	Action      bool     // it is not one transaction, and may wait for requests
+	Action      bool     // it runs its own transactions, and may wait for HTTP responses between them
 	RunAsCaller bool     // it has the rights of its caller
-	Tickets     []string // roles for which it may issue tickets
+	Tickets     []string // roles for which it may issue tickets (short-lived credentials for end users)
 	Limits      Limits   // of its public address
 	MapDigest   string   // DigestMap of its source map; empty unless the code is a bundle
 
@@ -312,7 +312,7 @@ type activeVersion struct {
 
 func decodeActive(head value.Value) (u activeVersion) {
 	v, _ := head.Get("use")
-	parts := strings.Fields(strings.Clone(v.Str()) + " 0 0 0")
+	parts := strings.Fields(strings.Clone(v.Str()) + " 0 0 0") // missing parts read as 0
 	u.version = parts[0]
 	u.since, _ = strconv.ParseInt(parts[1], 10, 64)
 	u.created, _ = strconv.ParseInt(parts[2], 10, 64)

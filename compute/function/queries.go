@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// queryFunctions holds the user functions that AQL clients register. The key is the lower-case
+// queryFunctions holds the user functions that clients register for use in queries. The key is the lower-case
 // name, and the document is {name, code, deterministic}.
 const queryFunctions = reserved.QueryFunctions
 

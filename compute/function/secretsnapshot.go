@@ -9,7 +9,7 @@ import (
 )
 
 // SecretSnapshot reads each secret of a function at most once. A call and its redactor therefore have the same values, even if a secret
-// is changed meanwhile. It is not safe for concurrent use.
+// changes during the call. It is not safe for concurrent use.
 type SecretSnapshot struct {
 	fabric   *fabric.Fabric
 	names    []string

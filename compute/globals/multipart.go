@@ -26,7 +26,7 @@ func parseMultipart(contentType string, body []byte) ([]formPart, error) {
 	if err != nil || mediaType != "multipart/form-data" {
 		return nil, errors.New("the content type of a form must be multipart/form-data or application/x-www-form-urlencoded")
 	}
-	if !bytes.Contains(body, []byte("--"+parameters["boundary"]+"--")) { // the reader takes a cut in a part's header for the end
+	if !bytes.Contains(body, []byte("--"+parameters["boundary"]+"--")) { // multipart.Reader mistakes a truncated part header for the end
 		return nil, errors.New("the form is malformed: its final boundary is missing")
 	}
 	reader := multipart.NewReader(bytes.NewReader(body), parameters["boundary"])

@@ -1,7 +1,7 @@
 // Package globals implements the web's standard globals for JavaScript functions: scripts with the classes, and the native
 // operations that these call. Package quickjs connects the two.
 //
-// An instance starts with Boot alone, which loads each other script when a function first uses one of its globals.
+// An instance of the JavaScript engine starts with Boot alone, which loads each other script when a function first uses one of its globals.
 // Native operations run on the function's thread, so they count against its time.
 package globals
 

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The merge needs the time of the next record of each partition. Brokers send whole batches, and one of each partition may not fit into memory.
+// A Source merges its partitions by timestamp, so it needs the time of the next record of each.
+// Brokers send whole batches, and one of each partition may not fit into memory.
 // Then the source discards the latest records, and keeps a placeholder with the time of the first one in each partition. It fetches them again
 // when the merge reaches that time.
 
@@ -25,9 +26,9 @@ const (
 // entry is a record in a queue.
 type entry struct {
 	Record
-	epoch       int32
-	control     bool // it marks the end of a transaction
-	placeholder bool // its content and the later records of the partition were discarded
+	epoch       int32 // see Position.Epoch
+	control     bool  // it marks the end of a transaction
+	placeholder bool  // its content and the later records of the partition were discarded
 }
 
 func (e *entry) size() int { return recordOverhead + len(e.Key) + len(e.Value) }

@@ -106,7 +106,8 @@ func (s *Sink) produce(ctx context.Context, records []Record) error {
 	return nil
 }
 
-// causedByRecord reports whether other records can succeed after an error. A wrong topic or partition is the record's fault only if its row has chosen it.
+// causedByRecord reports whether other records can succeed after an error. A wrong topic or partition is the record's fault only if
+// it comes from a {{template}}, which the pipeline fills in for each record.
 func (s *Sink) causedByRecord(ctx context.Context, r *kgo.Record, err error) bool {
 	cfg := &s.client.cfg
 	switch {

@@ -20,7 +20,7 @@ const (
 	minPartitionBytes, maxPartitionBytes = 64 << 10, 512 << 10 // of one partition in a fetch
 )
 
-// Source reads topics. It merges their partitions by the timestamps of the records, so that the events of a backlog are not late.
+// Source reads topics. It merges their partitions by the timestamps of the records, so that the events of a backlog are not late for time windows.
 // It belongs to one goroutine.
 type Source struct {
 	client       *client
@@ -33,7 +33,7 @@ type Source struct {
 
 	// The merge counts only the time in which the source fetches, because its caller may pause for long.
 	polled   time.Duration
-	filledAt time.Duration // when an awaited partition last got records
+	filledAt time.Duration // the value of polled when an awaited partition last got records
 }
 
 // OpenSource connects to a cluster and continues from offsets, which are nil for a new source.

@@ -8,7 +8,8 @@
 // watches has one dispatcher, which reads the change feed and matches each
 // commit against the conditions of all watches (package live). A commit
 // therefore costs time only for the queries that it can affect. Materialized
-// queries use watches too.
+// queries use watches too. Progress is counted in commit groups: the numbered
+// batches in which a location stores its commits.
 //
 // Once a run has read many documents, the execution builds a circuit in the
 // background (incremental.go). The leader takes its results from there, and

@@ -52,7 +52,7 @@ type Caller interface {
 type Scope struct {
 	Fabric *fabric.Fabric
 	Tenant string
-	Rights string // a fingerprint
+	Rights string // a fingerprint of the client's permissions
 	User   string // empty unless the query depends on the user
 	Strong bool   // the query reads with strong consistency
 }
@@ -97,8 +97,8 @@ func (q *Query) Next(ctx context.Context) (Message, error) {
 	}
 }
 
-// next is Next until the caller's scope may have changed. It checks the scope after it has a result or an error, because a run may have
-// read data from after the change.
+// next is one attempt of Next; ctx also ends when the caller's scope may have changed. It checks the scope after it has a result or an
+// error, because a run may have read data that was written after the scope changed.
 func (q *Query) next(ctx context.Context) (Message, error) {
 	var failed error
 	for {

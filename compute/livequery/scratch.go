@@ -18,7 +18,8 @@ const (
 	maxBuilding = 2
 )
 
-// A circuit keeps changed cells in memory up to these limits. Cells that come and go take memory without being dirty.
+// A circuit keeps changed cells in memory up to these limits. Steps are limited too, because cells that are added and deleted again
+// take memory without counting as dirty.
 const (
 	spillBytes = 256 << 10
 	spillSteps = 256

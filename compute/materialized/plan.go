@@ -5,7 +5,7 @@
 //
 // # Guarantees
 //
-//   - Equal documents give equal rows with equal keys, at every location and in whatever order the documents have changed.
+//   - Equal documents give equal rows with equal keys, at every location and for any order of changes.
 //   - Sums and averages are exact: adding a number and taking it away again leaves what was there before.
 //
 // The package is pure.

@@ -5,7 +5,8 @@ import (
 )
 
 // RegionKey prefixes a row's key with the name of its region (a child fabric). A document key that has the prefix stays as it is. Others also get
-// an @, so that they collide neither with such a key nor with the name of a data subject. An empty region changes nothing.
+// an @, so that they collide neither with such a key nor with REGION:ID, the key prefix of one person's rows.
+// An empty region changes nothing.
 func RegionKey(region, key string) string {
 	if region == "" {
 		return key

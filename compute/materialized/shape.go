@@ -11,10 +11,10 @@ import (
 type keyOrigin int
 
 const (
-	fromResult keyOrigin = iota // see ResultKeys
-	fromDocument
-	fromDocumentAndOrdinal
-	fromGroup
+	fromResult             keyOrigin = iota // see ResultKeys
+	fromDocument                            // the key of the source document
+	fromDocumentAndOrdinal                  // see Numbered
+	fromGroup                               // see GroupKey
 )
 
 // shape holds the parts of a simple query: one over a single collection that groups at most once.

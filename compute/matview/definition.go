@@ -24,7 +24,7 @@ const (
 type Definition struct {
 	Query     string             `json:"query"`
 	User      string             `json:"user,omitempty"`      // the user who defined it
-	Placement *region.Placement  `json:"placement,omitempty"` // of the rows; nil unless the query reads placed collections
+	Placement *region.Placement  `json:"placement,omitempty"` // of the rows; nil unless the query reads collections that are stored in regions
 	Indexes   []fabric.IndexSpec `json:"-"`
 }
 

@@ -17,7 +17,7 @@ import (
 type fallback struct {
 	because string
 	until   time.Duration // monotonic
-	count   int           // how often this has happened since the circuit last had all rows
+	count   int           // how often this has happened since the circuit's result was last exact
 }
 
 // runIncremental builds the rows and then applies each change of the sources. It returns nil when the view has to start over.

@@ -37,8 +37,8 @@ const (
 	failedInterval = time.Minute
 )
 
-// runRefreshes refreshes the rows whenever something that the query reads has changed. It returns nil when the mode has to
-// change.
+// runRefreshes refreshes the rows whenever something that the query reads has changed. It returns nil when view.mode
+// has changed, for example to incremental.
 func (v *view) runRefreshes(ctx context.Context) error {
 	if err := v.dropCircuit(ctx); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 	}
 }
 
-// dropCircuit leaves the view with its collection and no cells, which would not match the rows after a refresh.
+// dropCircuit deletes the view's cells, because they would not match the rows after a refresh. It creates the view's collection if necessary.
 func (v *view) dropCircuit(ctx context.Context) error {
 	id, err := v.ensureCollection(ctx)
 	if err != nil {

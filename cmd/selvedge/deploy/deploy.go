@@ -23,7 +23,7 @@ const applyRetryTimeout = time.Minute
 // progressDelay is how long an apply runs before it reports its progress.
 const progressDelay = 2 * time.Second
 
-// ErrDestructive refuses an apply that was not allowed to lose anything.
+// ErrDestructive refuses an apply that has destructive changes while Target.AllowDestructive is off.
 var ErrDestructive = errors.New("nothing was changed: the destructive changes need --allow-destructive")
 
 // Target is a fabric, and the settings for applying projects to it.

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 )
 
-// fitRegions limits the regions to the locations of a dev planet, and gives the first location to a region that would be left with none.
+// fitRegions limits the regions to the locations of the development cluster, and gives the first location to a region that would be left with none.
 // It returns a line for each region that it has changed.
 func (d *Deployment) fitRegions(planet []Location) (warnings string, err error) {
 	var sections map[string]json.RawMessage

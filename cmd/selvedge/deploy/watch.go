@@ -42,10 +42,10 @@ type Watcher struct {
 	inputs       []string // of the last project that loaded
 	applied      string   // the fabric of the last apply; empty after a failure
 	retrying     string   // the error for which the apply is being repeated
-	shownRegions string
-	shownSites   string
+	shownRegions string   // the warnings of fitRegions, as last printed
+	shownSites   string   // the addresses of the static files, as last printed
 	logs         logFollowers
-	stopRollout  func()
+	stopRollout  func() // cancels the running announce, and waits for it
 }
 
 // lockedWriter serialises the writes of several goroutines.
@@ -162,7 +162,7 @@ func (w *Watcher) apply(ctx context.Context) error {
 	return nil
 }
 
-// explain finds the files and lines, or the destructive changes, behind a refusal. Asking only now saves a request on each good save.
+// explain finds the files and lines, or the destructive changes, behind a refusal. Only a failed apply pays for this request.
 func explain(ctx context.Context, d *Deployment, refusal error) error {
 	if isTransient(refusal) {
 		return refusal

@@ -4,7 +4,9 @@
 // Export is its inverse: loading the exported files gives the same definition. Only the imports of code may lead
 // out of the folder, and nothing is written outside it.
 //
-// The package checks the form of a project. The location checks its meaning, and Project.Locate finds the source of what it reports.
+// The package checks the form of a project. The location (server) checks its meaning, and Project.Locate finds the source of what it reports.
+//
+// An apply changes a fabric (database) until it matches the definition. The site is the set of static files that the fabric serves.
 package project
 
 import (
@@ -85,7 +87,7 @@ type Project struct {
 	Dir      string
 	Fabric   string   // the manifest's choice; empty if it has none
 	Inputs   []string // the files that were read: absolute, or relative to Dir
-	Warnings Problems // guesses about seed files
+	Warnings Problems // what the reader of seed files had to guess
 
 	definition    object              // with its variables unexpanded
 	secrets       object              // the options of each secret

@@ -18,7 +18,7 @@ func inContentFolder(file string) bool {
 	return slices.Contains([]string{"functions", "pipelines", "queries", "migrations", "seed", publicFolder}, folder)
 }
 
-// isSource reports whether code might import a file, or a manifest name it. A project that failed to load has no list of inputs.
+// isSource reports whether code might import a file, or a manifest name it. Scan has to guess, because a failed Load lists no inputs.
 func isSource(file string) bool {
 	_, extension := splitName(file)
 	return !strings.HasSuffix(file, ".d.ts") && file != SchemaFile &&

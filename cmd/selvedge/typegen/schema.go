@@ -17,7 +17,7 @@ type translator struct {
 	root       any               // the schema of the present collection
 	aliasByRef map[string]string // its aliases, by reference and CRDT node
 	aliases    []string          // declarations
-	direct     []string          // aliases that were entered since the last object or array
+	direct     []string          // the aliases being expanded since the last object or array; TypeScript forbids a cycle among them
 }
 
 // typeOf returns the type of a schema. declared is nil unless the value is the document or has CRDT declarations.

@@ -44,7 +44,7 @@ type collection struct {
 	Schema     any
 	CRDT       map[string]any
 	Expiration bool
-	Placement  struct{ By, ShardBy string }
+	Placement  struct{ By, ShardBy string } // the field that decides in which region a document is stored; at most one is set
 	TimeSeries *struct{ Values []string }
 }
 

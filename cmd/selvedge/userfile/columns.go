@@ -26,7 +26,7 @@ func (c columns) hasPosition() bool {
 	return c[cityColumn] != "" || c[countryColumn] != "" || c[latitudeColumn] != "" && c[longitudeColumn] != ""
 }
 
-// names lists common column names, folded like city names, best first.
+// names lists common column names, normalized by cities.Fold, best first.
 func names() []struct{ kind, names string } {
 	return []struct{ kind, names string }{
 		{latitudeColumn, "latitude,lat,breitengrad,geografische breite,geographische breite,breite,latitud,latitudine,breddegrad,y"},

@@ -28,7 +28,7 @@ type textRow struct {
 	Row
 	count       string
 	countryOnly bool
-	unknown     bool
+	unknown     bool // neither its city nor its country was found
 }
 
 // LineError is a row that cannot be understood.
