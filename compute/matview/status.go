@@ -26,7 +26,7 @@ type status struct {
 	mu         sync.Mutex
 	state      State
 	order      uint64           // the rows include all commit groups up to this one
-	core       *fabric.Core     // numbers those groups; a snapshot replaces it and restarts the numbers
+	core       *fabric.Core     // the Core that order refers to; installing a snapshot replaces it and restarts the orders
 	rebuilding bool             // complete rows are being rebuilt or changed in parts, which readers wait for
 	watch      *livequery.Watch // signals the changes that can affect the view; nil at first
 	changed    chan struct{}    // closed when state or order changes

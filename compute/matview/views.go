@@ -6,6 +6,8 @@
 //
 // Here a view is one materialized query. An incremental view runs a circuit (package circuit), whose state is in cells: the entries of a
 // key-value table. An order is the sequence number of a group commit. Orders restart when an installed snapshot replaces the fabric.Core.
+// A full refresh reruns the whole query instead. A part is one of the commits into which a build or a large change is split.
+// A region is a child fabric that only some locations hold, and the rows of a placed collection are stored in regions (regions.go).
 //
 // # Guarantees
 //
@@ -16,7 +18,7 @@
 //   - If one location makes a collection and another one a materialized query of the same name at the same moment, the collection keeps the name
 //     and the query gets another one (collision.go).
 //
-// # Shapes
+// # Storage
 //
 // Each incremental query has a local state table that goes with its collection (writer.go). A query with rows and no usable state
 // is rebuilt in that table, and its old rows stay readable until the swap (swap.go).
@@ -219,7 +221,7 @@ func (v *Views) reconcile() (done bool) {
 }
 
 // dropObsolete drops the collections of materialized queries whose definitions were removed or changed, and those in which
-// earlier versions kept their state.
+// older releases kept their state.
 func (v *Views) dropObsolete(defined map[string]Definition) error {
 	snapshot := v.cfg.Fabric.View()
 	all := snapshot.Collections()

@@ -12,7 +12,7 @@ import (
 // ExpiredInterval is how often a location looks for messages that have expired in an outbox.
 const ExpiredInterval = time.Minute
 
-// CountExpired returns how many messages a global or local subscription has missed, and an id that changes when the count starts again.
+// CountExpired returns how many messages expired before the named subscription handled them, and an id that changes when the count restarts.
 func CountExpired(v *fabric.View, log stream.Log, name string) (id string, count int64, err error) {
 	coll, exists := v.Collection(log.Name)
 	if !exists || coll.Stream == nil {

@@ -7,7 +7,7 @@
 //   - The wait that a receiver asks for with Retry-After is stored, and delays only that request.
 //   - A saved query runs exactly once: its transaction acknowledges the message.
 //   - The reply to a sink is published once, by the transaction that acknowledges the message.
-//   - The current grant decides where a request may go, not the grant at the time of publishing.
+//   - The owner's current permissions (Grant) decide where a request may go, not those at the time of publishing.
 //   - What cannot be sent goes to the dead-letter stream, whose messages are called faults.
 package outbox
 

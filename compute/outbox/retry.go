@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A subscription keeps the delay of a failed message in memory only. To make Retry-After survive a restart or a takeover, the sender replaces
+// A subscription keeps the delay of a failed message in memory only. To make Retry-After survive a restart or a failover, the sender replaces
 // the message by a copy with a due time. These properties of the copy preserve the request's id and attempt count.
 const (
 	idProperty       = "selvedge-request"  // the id of the first message
@@ -54,7 +54,7 @@ func attemptOf(m *stream.LeasedMessage) int {
 	return min(max(earlier, 0), maxAttempts) + int(m.Failed) + 1
 }
 
-// Copy returns a message that repeats one of an outbox under the same idempotency key, after some failed attempts.
+// Copy returns a copy of an outbox message that keeps its idempotency key, and records how many attempts have failed.
 func Copy(m *delivery.Message, attempts int) consumer.Message {
 	properties := value.Object(value.Member{Name: idProperty, Value: value.String(RequestID(m))},
 		value.Member{Name: attemptsProperty, Value: value.String(strconv.Itoa(attempts))})

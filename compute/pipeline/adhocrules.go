@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// An ad hoc query runs as C8QL, which applies the caller's rights and uses indexes. This file spells out in C8QL
-// what Lookup and the operators of pipelines do with nulls and casts. In a rule, @a0 is the first operand.
+// An ad hoc query runs as C8QL, which applies the caller's permissions and uses indexes. This file spells out in C8QL
+// what Lookup and the operators of pipelines do with nulls and casts. A rule is a C8QL template, in which @a0 is the first operand.
 
 const (
 	numberText     = `'^\\s*[+-]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]+)?\\s*$'`
@@ -108,8 +108,9 @@ func nullUnless(operands []ast.Expr, result string) string {
 
 var ruleOperand = regexp.MustCompile(`@a(\d+)`)
 
-// applyRule substitutes the operands of a rule. A rule repeats them, so large ones are bound to CURRENT first;
-// otherwise nested rules would grow exponentially. That hides a comparison from indexes, so rules that repeat little take larger operands.
+// applyRule substitutes the operands of a rule. A rule repeats them, so nested rules could grow exponentially.
+// Large operands are therefore evaluated once, into an array that the rule reads as CURRENT. A comparison in that form cannot use an index,
+// so the fewer repetitions a rule has, the larger the operands that stay inline.
 func applyRule(rule string, operands ...ast.Expr) ast.Expr {
 	const maxRepeatedNodes = 256
 	limit := maxRepeatedNodes / max(1, strings.Count(rule, "@a"))

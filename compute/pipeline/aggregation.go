@@ -45,11 +45,11 @@ type aggregation struct {
 	query statement
 	time  ast.Expr
 	local bool
-	// retention is for how many milliseconds after its end a period stays, by the index of its unit. 0 stands for ever.
+	// retention maps an index in aggregationUnits to how many milliseconds a period is kept after its end. 0 means forever.
 	retention map[int]int64
 }
 
-// groupColumns names the columns that have the first values of GROUP BY.
+// groupColumns names the column of each GROUP BY expression, and stops at the first that is not a selected field.
 func (a *aggregation) groupColumns() (names []string) {
 	for _, group := range a.query.groups {
 		i := slices.IndexFunc(a.query.columns, func(c selectColumn) bool { return isFieldPath(group) && ast.String(c.expr) == ast.String(group) })
@@ -200,7 +200,8 @@ func (u *upsert) add(field name, inserted, updated ast.Expr) {
 	s.columns, s.change.set = append(s.columns, selectColumn{field, inserted}), append(s.change.set, selectColumn{field, updated})
 }
 
-// partial returns a sum, minimum, maximum or last value that documents keep, for a new document or an existing one.
+// partial adds a document field for a partial aggregate: a sum, minimum, maximum or last value. It returns the expression for that field
+// in a new document or, if update is set, in an existing one.
 func (u *upsert) partial(kind string, of ast.Expr, update bool) ast.Expr {
 	text := ast.String(ast.Rewrite(of, func(e ast.Expr) ast.Expr {
 		if u.parser.fractions[e] { // v / 2.0 differs from v / 2
@@ -328,7 +329,7 @@ func (c *checker) joinAggregation(s *statement) {
 	}
 }
 
-// findPeriods sets Periods.
+// findPeriods sets j.Periods, which narrows the range of keys that the join reads (periodkeys.go).
 func (j *Join) findPeriods(r *resolver, written *joinClause) {
 	for _, bound := range written.within {
 		resolved := r.plain(bound)

@@ -42,6 +42,8 @@ func (c *checker) table(n name) *Stream {
 	return t
 }
 
+// change adds a query that joins the stream rows with the table. It updates or deletes the matching documents or, if insert is set,
+// inserts a document for each row without a match.
 func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 	q := &Query{Into: table, Change: s.change.kind}
 	r := &resolver{checker: c, query: q, stage: rows.text}

@@ -81,7 +81,7 @@ type checker struct {
 	aggregations map[string]*aggregation // by name
 	fractions    map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
 	callTypes    map[ast.Expr]Type       // the types of expanded calls
-	differences  map[string]bool         // the meanings of language 2 that the program depends on
+	differences  map[string]bool         // the differences between the languages that affect the program (differences.go)
 }
 
 func (c *checker) fail(at int, message, hint string) {

@@ -21,7 +21,7 @@ type joinClause struct {
 	on             ast.Expr
 	within         []ast.Expr // the times of a join with an aggregation
 	per            name       // its unit of time
-	groupColumns   []string   // aggregation.groupColumns
+	groupColumns   []string   // see aggregation.groupColumns
 }
 
 // partition is PARTITION WITH (...) as it was written.

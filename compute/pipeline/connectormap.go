@@ -25,7 +25,7 @@ type mapping struct {
 	attributes []attribute
 }
 
-// attribute says where a field comes from: a property, a group of a pattern, or else a path.
+// attribute says where a field comes from: a transport property (see Stream.Events), a capture group of a regular expression, or else a JSON path.
 type attribute struct {
 	field    string
 	property string

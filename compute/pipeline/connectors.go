@@ -31,7 +31,7 @@ type Connector struct {
 	IgnoreParams bool     // a saved query does not get the row as its parameters
 	Ignored      []string // options that have no effect
 
-	repliesOf SinkKind       // of a source of replies
+	repliesOf SinkKind       // in a source of replies, the kind of the sink that makes the calls
 	status    *regexp.Regexp // the HTTP statuses that such a source takes; nil for 200
 	mapping   mapping
 }

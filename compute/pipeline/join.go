@@ -118,8 +118,8 @@ func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr
 	return "", nil
 }
 
-// overStream reports whether an expression refers only to fields of the stream. The event time does not count as one:
-// the lookups and the default placement of stored programs depend on that.
+// overStream reports whether an expression refers only to fields of the stream. The event time does not count as a field:
+// counting it would change the lookups and the default placement of programs that are already deployed.
 func (j *Join) overStream(e ast.Expr) bool {
 	onlyStream := true
 	ast.Walk(e, func(e ast.Expr) bool {

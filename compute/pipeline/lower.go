@@ -120,7 +120,7 @@ func (c *checker) lowerWindow(s *statement) {
 	}
 }
 
-// precede removes the window of s, and inserts the query first between s and its input.
+// precede removes the window of s, and inserts another statement, first, between s and its input.
 func (c *checker) precede(s, first *statement) {
 	if s.join != nil || s.each != nil || s.stages != nil || s.events != CurrentEvents {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)

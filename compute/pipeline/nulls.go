@@ -11,7 +11,7 @@ import (
 // C8QL takes null for 0 or for the empty text, which would turn a missing reading into a value. Pipelines differ in how
 // their expressions are evaluated, and not in how they are written, because stored state is identified by their text.
 
-// nullGuard names a function that gives its first argument, or null if any other is null. Text leaves it out.
+// nullGuard names a function that gives its first argument, or null if any other is null. The function Text omits these guards.
 const nullGuard = "NULL_GUARD"
 
 // maxGuardedNodes limits an expression with its null guards, which repeat arguments.

@@ -51,14 +51,14 @@ type statement struct {
 	at             int
 	into, from     name
 	stages         []stage // of a pattern; from is that of the first one
-	every          bool
-	restarts       bool // EVERY (...) encloses the whole pattern
-	adjacent       bool // commas separate the stages
-	within         int64
-	alias          name // of from
+	every          bool    // EVERY applies to the first stage
+	restarts       bool    // EVERY (...) encloses the whole pattern
+	adjacent       bool    // commas separate the stages
+	within         int64   // WITHIN of a pattern, in milliseconds
+	alias          name    // of from
 	join           *joinClause
 	each           *eachCall
-	filters, where ast.Expr
+	filters, where ast.Expr // the conditions in [...] after the input, and the one after WHERE
 	window         *windowCall
 	all            bool   // SELECT *
 	firstRow       bool   // * stands for the first row of a group, not the last
@@ -78,6 +78,7 @@ func (s *statement) reads(stream string) bool {
 	return s.from.text == stream || s.join != nil && s.join.other.text == stream || slices.ContainsFunc(s.stages, func(st stage) bool { return st.from.text == stream })
 }
 
+// name is an identifier with its byte offset in the program text.
 type name struct {
 	text string
 	at   int

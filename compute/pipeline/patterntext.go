@@ -20,8 +20,8 @@ type stage struct {
 	from             name
 	filter           ast.Expr
 	negated          bool
-	absent           int64
-	minRows, maxRows int
+	absent           int64 // the milliseconds of NOT ... FOR
+	minRows, maxRows int   // both are 0 for exactly one row
 	pair             PairKind
 }
 

@@ -22,12 +22,12 @@ const (
 	maxShortHashes                = 8 // keys have a limited length
 )
 
-// PeriodPrefix begins the keys of the period that starts in the second of a time in Unix milliseconds. Prefixes sort as their times do.
+// PeriodPrefix returns the key prefix of the period that starts at a time in Unix milliseconds, truncated to seconds. Prefixes sort by time.
 func PeriodPrefix(ms value.Value) string {
 	return time.UnixMilli(int64(ms.Float64())).UTC().Format(periodLayout)
 }
 
-// GroupPrefix follows the PeriodPrefix in the keys of all groups that begin with some values, and of few others.
+// GroupPrefix returns what follows the PeriodPrefix in the keys of groups with these leading GROUP BY values. The hashes of others can collide with it.
 func GroupPrefix(values []value.Value) (prefix string) {
 	for _, v := range values[:min(len(values), maxShortHashes)] {
 		prefix += hashOf(v, shortHashBytes)

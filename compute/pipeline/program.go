@@ -31,7 +31,7 @@ type Program struct {
 	ignoredClause    error    // see CheckNew
 }
 
-// NeverIdle is the Idle of a program whose inputs hold the watermark until their next event.
+// NeverIdle is the Idle of a program whose inputs hold back the watermark until their next event.
 const NeverIdle = -1
 
 // NeedsCells reports whether the program uses anything that versions without state tables cannot read.
@@ -98,7 +98,7 @@ type Stream struct {
 
 	Aggregated   bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
 	Connector    *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
-	streamOption string     // an option that was applied as that of an ordinary stream, so no type of a connector may follow
+	streamOption string     // an option already applied with its meaning for ordinary streams; a later connector type is then an error
 
 	// Faults receives the rows of this stream on which a query fails, with the message as a last field, _error. If it is nil,
 	// they are faults of the pipeline.
@@ -228,8 +228,8 @@ type Join struct {
 	Equals        ast.Expr // over the fields of Stream
 	On            ast.Expr // over both
 	Left          bool     // rows without a matching document are kept, with nulls
-	// Periods is nil unless Table is that of an aggregation. It has the two times of WITHIN, and then what On requires
-	// of the first values of GROUP BY. All are over the fields of Stream.
+	// Periods is nil unless Table is that of an aggregation. It has the two times of WITHIN, and then the values that On equates
+	// with the leading GROUP BY columns. All are over the fields of Stream.
 	Periods   []ast.Expr
 	eventTime *ast.Variable // the event time of the joined row
 }

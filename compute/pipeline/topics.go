@@ -106,7 +106,8 @@ func (s *Stream) resolveTopic() (hint string) {
 	return hint
 }
 
-// splitsFields reports whether messages with the same value in a field from a level can have different topics, and so different keys.
+// splitsFields reports whether the filter has a {{field}} and another wildcard. Messages that agree in that field can then have different
+// topics, and so different message keys.
 func (t *Topic) splitsFields() bool {
 	if t == nil || !slices.ContainsFunc(t.fields, func(field int) bool { return field >= 0 }) {
 		return false
@@ -116,7 +117,7 @@ func (t *Topic) splitsFields() bool {
 }
 
 // checkTopicSources refuses a second source for a stream that is read by topic, because a pipeline has one position in each stream. It
-// also refuses fields from levels whose groups the placement would spread over partitions, because each would give a partial result.
+// also refuses the placement ByKey if it would spread one value of a {{field}} over several partitions, each with a partial result.
 func (c *checker) checkTopicSources() {
 	for _, s := range c.Streams {
 		twin := func(other *Stream) bool { return other != s && other.Input && other.Target == s.Target }

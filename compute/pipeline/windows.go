@@ -225,7 +225,7 @@ func (r *resolver) group(s *statement, w *Window) {
 // size returns the only argument of a window as its size, or 0 if the argument is invalid.
 func (w *windowCall) size(rows bool) int64 {
 	if w.unbounded {
-		return 1 << 53
+		return 1 << 53 // more rows than any window reaches
 	}
 	if len(w.args) != 1 {
 		return 0

@@ -124,7 +124,7 @@ func (p Pattern) Parse(text string) (ms int64, ok bool) {
 		text = text[length:]
 	}
 	hour := max(parts['H'], parts['h']%12)
-	if parts['a'] == 2 && hour < 12 {
+	if parts['a'] == 2 && hour < 12 { // PM
 		hour += 12
 	}
 	t := time.Date(parts['y'], time.Month(parts['M']), parts['d'], hour, parts['m'], parts['s'], 0, time.UTC)
@@ -142,7 +142,7 @@ func (e element) readNumber(text string, adjacent bool) (n, length int) {
 		n = n*10 + int(text[length]-'0')
 	}
 	if e.letter == 'y' && e.width <= 2 && length == 2 {
-		n = 1970 + (n+30)%100
+		n = 1970 + (n+30)%100 // two digits stand for 1970 to 2069
 	}
 	return n, length
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// OpenFrom is Open for what another program stored. Queries that are equivalent in both programs keep their cells as they are. The clocks, the
+// OpenFrom is Open for the state of a replaced program. Queries that are equivalent in both programs keep their cells as they are. The clocks, the
 // counters and the triggers that both have are kept too. Other queries start empty, and the next steps remove those that are gone (dropped.go).
 func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run, error) {
 	old, err := previous.Open(table, stored)

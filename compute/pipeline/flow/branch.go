@@ -9,7 +9,7 @@ import (
 )
 
 // branchingPattern matches patterns whose matches can continue in several ways: those with repeated stages, AND or OR pairs, and sequences.
-// A match stays in one list, that of its common field. It is in the second queue if it can pass a NOT ... FOR.
+// A match stays in one list, chosen by the value of commonField. Its timer is in queues[1] for the end of a NOT ... FOR, and in queues[0] for a timeout.
 type branchingPattern struct {
 	matches
 	current   uint64          // the sequence number of the current row
@@ -97,7 +97,7 @@ func (c *partialMatch) advance(stages []pipeline.Stage, stage int) bool {
 	return c.stage == len(stages)
 }
 
-// take offers a row of the stream that the stage port reads. Later stages see it before earlier ones, and a match takes it once.
+// take offers a row of the stream that Stages[port] reads. Later stages see it before earlier ones, and a match takes it once.
 func (o *branchingPattern) take(port int, row []value.Value, m eventMeta) {
 	p := o.q.Pattern
 	from := p.Stages[port].From

@@ -63,7 +63,7 @@ func (c *calendar) closeUpto(at int64) {
 	}
 }
 
-// open returns the end of the window that contains a time, given the period of that time. For a late time it is not after the watermark.
+// open returns the end of the window that contains at, whose calendar period is [start, end). For a late row, the result is at most the watermark.
 func (c *calendar) open(at, start, end int64) int64 {
 	if from, found := c.start(end); found && from <= at {
 		return end

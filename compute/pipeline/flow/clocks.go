@@ -16,7 +16,7 @@ const maxAhead = 60_000
 // unset is the time of a clock or watermark that has not started. It lies before all others.
 const unset = math.MinInt64
 
-// Source is what one origin (incarnation of a location) publishes to one input.
+// Source is what one origin publishes to one input.
 type Source struct {
 	Input  int // the number of the stream in Plan.Inputs
 	Origin clock.Origin
@@ -35,7 +35,7 @@ type clocks struct {
 	floor   int64 // the watermark of the version 1 state from which the run continues; no query is behind it
 
 	// These are not stored.
-	awaited   []Source // they have unread messages and no clock yet
+	awaited   []Source // the sources that have unread messages and no clock yet
 	triggered int64    // the time up to which the triggers have fired
 	moved     bool     // not all operators know the current time
 }
@@ -44,7 +44,7 @@ type clocks struct {
 type sourceClock struct {
 	Source
 	published int64 // the time up to which its publications are known
-	eventTime int64 // the event time that it had reached by then; unset if all its events were more than maxAhead ahead
+	eventTime int64 // its event time as of published; unset if all its events were more than maxAhead ahead
 	idle      bool  // it has been silent for clocks.idleAfter
 }
 
@@ -61,7 +61,7 @@ func (c *clocks) find(s Source) *sourceClock {
 	return nil
 }
 
-// await lets the sources of unread messages hold the watermark before their first event. They get no clock yet, because those messages may give no row.
+// await lets the sources of unread messages hold back the watermark. They get no clock yet, because those messages may give no row.
 func (c *clocks) await(unread []Source, events []Event) {
 	c.awaited, c.moved = c.awaited[:0], true
 	add := func(s Source) {
@@ -123,7 +123,8 @@ func (c *clocks) isIdle(already bool, silence int64) bool {
 	return c.idleAfter != pipeline.NeverIdle && (already || c.idleAfter == 0 || silence >= c.idleAfter)
 }
 
-// retire drops the clocks of closed origins whose messages are all read. The most advanced clock of an input stays, or its windows would never close.
+// retire drops the clocks of closed origins, which will never publish again, once all their messages are read.
+// The most advanced clock of an input stays, or its windows would never close.
 func (c *clocks) retire(closed []clock.Origin, unread []Source) {
 	for i := len(c.list) - 1; i >= 0; i-- {
 		o := c.list[i]
@@ -137,7 +138,7 @@ func (c *clocks) retire(closed []clock.Origin, unread []Source) {
 }
 
 // inputTime returns the time of the slowest clock of an input, and its origin, or 0 if that is not known. An idle input without events
-// holds nothing back, so its time is never.
+// holds nothing back, so its time is the constant never.
 func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
 	for _, s := range c.awaited {
 		if s.Input == input {

@@ -7,6 +7,9 @@
 //
 //   - A step is one call of Run.Do, and one transaction. A step that reaches its size limits is "full", and leaves the rest for the next one.
 //   - The state table is an ordered key-value store, and a cell is one of its entries. A timer is a cell that is ordered by its due time.
+//   - A part is the rows with one key of PARTITION WITH. One Run has many parts. A window "with a length" counts rows instead of time.
+//   - A fabric is a database, and a location is a site that replicates it. An origin identifies a location until it leaves, is evicted or is restored.
+//   - A preview, or provisional row, is an early result of a window that waits only for unreachable locations.
 //   - A scope is the encoded key of a group: its key of PARTITION WITH, followed by its values of GROUP BY or its join key.
 //   - The depth of a row is a hop count through pipelines, with which the caller ends loops.
 //   - Language 1 and 2 are versions of the pipeline language. "Version 1" is unrelated: it is the older format of the state.
@@ -19,7 +22,7 @@
 //
 // # Time
 //
-// Windows use event time. Each origin (incarnation of a location) has a clock: the highest event time seen from it, but never later than
+// Windows use event time. Each origin has a clock: the highest event time seen from it, but never later than
 // the time of publication. The clock advances with real time while the origin is idle. Events more than a minute ahead of their
 // publication, and messages that do not fit their declaration, do not move it. The watermark is the slowest clock minus the lateness of
 // the program. A window closes when the watermark reaches its end. Further events for it are late: they are counted and dropped.

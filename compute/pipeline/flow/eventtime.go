@@ -11,7 +11,7 @@ import (
 // eventTimePlan is how a query depends on event time.
 type eventTimePlan struct {
 	upstream  upstream
-	ports     map[int][]streamReader // its readers of each stream, by the stage of the first
+	ports     map[int][]streamReader // its readers, grouped by stream; the key is the streamReader.stage of a group's first reader
 	rowID     []byte                 // the Run.rowID of its results, if it is stateful
 	language2 bool
 	reorders  bool // its first operator takes rows in the order of their times
@@ -124,7 +124,7 @@ func (q *query) hasAggregate(kind string) bool {
 	return slices.ContainsFunc(q.Window.Aggregates, func(call pipeline.AggregateCall) bool { return call.Kind == kind })
 }
 
-// eventTimeRole returns what the eventTimePlan adds to identity.role. It is empty for all programs of earlier versions.
+// eventTimeRole returns what the eventTimePlan adds to identity.role. It is empty for all programs that older releases could run.
 func (q *query) eventTimeRole() (role string) {
 	selects := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
 	if q.language2 && (q.reorders || q.StreamJoin != nil || selects || q.HasFractionalKeys()) { // other states mean the same in both languages

@@ -9,7 +9,7 @@ import (
 )
 
 // frames keeps the rows of each group as a doubly linked list, and the aggregates of a stretch of that list, the frame. Rows are added as they enter the
-// frame and retracted as they leave it, so the cost of a row does not depend on the size of the window. Links need no scans, which the cache cannot serve.
+// frame and retracted as they leave it, so the cost of a row does not depend on the size of the window. Links avoid range scans, which bypass the cache.
 //
 //	groupSpace | scope -> oldest, first, last | rows of the frame by depth | group | the id of the multiset of each min and max
 //	rowSpace | id      -> previous, next | time, depth | the arguments of the aggregates
@@ -135,7 +135,7 @@ func (o *frames) push(m eventMeta) {
 	o.first, o.last = cmp.Or(o.first, x.id), x.id
 }
 
-// leave retracts a row of the frame. If that empties the frame, it moves to the row fallback.
+// leave retracts a row of the frame. If that empties the frame, the row with the id fallback, unless that is 0, becomes the frame.
 func (o *frames) leave(x linkedRow, fallback uint64) {
 	switch o.weigh(x, -1); {
 	case o.first == o.last:

@@ -118,7 +118,7 @@ func (r *Run) buildNewChains() {
 	}
 }
 
-// append appends: watermark | vouched time | origins: id, input if there are several, time of publication, event time.
+// append appends: watermark | highest Step.Upto | origins: id, input if there are several, time of publication, event time.
 func (c *clocks) append(b []byte, inputs int) []byte {
 	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, c.mark), c.vouched), uint64(len(c.list)))
 	for _, o := range c.list {

@@ -8,7 +8,7 @@ import (
 )
 
 // hoppingWindow aggregates overlapping periods of time. A row updates one pane, which is as long as the hop. A window has the number of its last pane.
-// It closes by reading its panes side by side, and writes nothing but the deletion of the first one.
+// It closes by reading its panes side by side, and writes nothing but the deletion of its oldest pane.
 //
 //	groupSpace | pane | scope -> group
 //	paneSpace: a timer at the number of each pane that has groups
@@ -17,7 +17,7 @@ type hoppingWindow struct {
 	windowBase
 	previews previews
 	panes    state.Timers
-	span     int64     // the panes of a window
+	span     int64     // the number of panes in a window
 	pane     group     // a buffer
 	items    [][]items // a buffer: for each aggregate, its items in the panes of a group
 }
@@ -46,7 +46,7 @@ func (o *hoppingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 // firstOpen returns the first window that a watermark does not close.
 func (o *hoppingWindow) firstOpen(mark int64) int64 { return o.q.periodNumber(max(mark, -maxPaneTime)) }
 
-// take counts a row as late if it has missed a window. It still adds it to the others.
+// take counts a row as late if one of its windows has closed. The row still counts in those that are open.
 func (o *hoppingWindow) take(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return

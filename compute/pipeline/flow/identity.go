@@ -11,7 +11,7 @@ import (
 )
 
 // A stored state lists the states of the queries by position, after a fingerprint of the program. The fingerprint covers which query, input or trigger
-// is at each position, so Resume refuses the state of a program that orders them differently. Adopt then maps each part to its new position.
+// is at each position, so Resume refuses the state of a program that orders them differently. Adopt then maps each of them to its new position.
 
 // identity identifies a query independently of its position in the program.
 type identity struct {

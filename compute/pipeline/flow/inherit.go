@@ -2,8 +2,8 @@ package flow
 
 import "github.com/selvedge-db/selvedge/clock"
 
-// Inherit lets a run that has processed the events of one origin (incarnation of a location) continue with those of the
-// next incarnation. The counts start at zero, because the stored state of the earlier incarnation keeps its own.
+// Inherit lets a run that has processed the events of one origin continue with those of the same location's
+// next origin. The counts start at zero, because the stored state of the earlier origin keeps its own.
 func (r *Run) Inherit(id clock.Origin) {
 	r.Counts = Counts{}
 	for i := range r.clocks.list {

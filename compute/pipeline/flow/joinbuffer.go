@@ -120,8 +120,8 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 		o.insertCounted(&x, heads)
 		return x.number
 	}
-	// A row that is a little out of order goes to the head too, and its cell stays as long as the one before it.
-	// It passes only rows that are far ahead, since those would keep it for too long.
+	// A row that is a little out of order goes to the head too, and takes the later expiry of the row that it links to.
+	// It is inserted behind only those rows that are more than slack ahead, because their expiry would keep it for too long.
 	x.link = link{o.r.nextSequence(), o.expiryOf(side, m.Time)}
 	var newer bufferedRow
 	slack := max(o.q.StreamJoin.Sides[side].Size, o.r.plan.Program.Lateness)

@@ -41,7 +41,7 @@ func (s *shortcuts) noteRow(x *bufferedRow) {
 }
 
 // seek skips the leading rows of the current scope's list whose times are later than after. It returns the last of them, or else the head.
-// The time is not behind the watermark, so those rows have not expired.
+// The argument after is at least the watermark, so the skipped rows have not expired.
 func (o *joinBuffer) seek(side int, head link, after int64) link {
 	if o.hasLength(side) || head.number == 0 || head.expiry <= o.expiryOf(side, after) {
 		return head

@@ -17,7 +17,7 @@ const (
 	// overflowFactor is how far the last event of a step may take it beyond its limits. The result still fits into a transaction.
 	overflowFactor = 4
 	// maxReleased replaces overflowFactor*maxStepRows as the limit for rows that come from the state. With a version 1 state, an output rate
-	// releases them all at once. Even a full one holds fewer rows, and a transaction can take this many.
+	// releases them all at once. Even the largest such state holds fewer rows, and a transaction can take this many.
 	maxReleased = 96_000
 	// maxStepWork is how many rows and documents a step examines before it yields to the next pipeline. A cell counts as cellWork of them.
 	maxStepWork = 2_000_000

@@ -11,11 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// matches holds the partial matches of a pattern, in lists by what the next row must have. A list is named part | join key as JSON | 0 | stage.
+// matches holds the partial matches of a pattern, in lists by the join key that the next row must have. A list is named part | join key as JSON | 0 | stage.
 //
 //	matchSpace | list | number -> a match
 //	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and lets scans skip old tombstones.
-//	expirySpace | queue: a timer (when it times out or passes a NOT ... FOR, list | number) for each match that does
+//	expirySpace | queue: a timer (when it times out or passes a NOT ... FOR, list | number) for each match that has such a deadline
 //	begunSpace | part          -> without EVERY: present once a match has begun, with the list that it waits in
 type matches struct {
 	operatorBase
@@ -70,8 +70,8 @@ func newMatches(base operatorBase, queues int) matches {
 	return o
 }
 
-// listOf names a list of the current part, until the next call. Its join key is the field of row, whose first field has the id first.
-// ok is false if that is null, which matches nothing.
+// listOf returns the name of a list of the current part, which is valid until the next call. The join key is the value of field in row;
+// first is the variable ID of row[0]. ok is false if the key is null, which matches nothing.
 func (o *matches) listOf(stage int, field *ast.Variable, row []value.Value, first int) (list []byte, ok bool) {
 	if list, ok = o.appendPart(o.list[:0]), true; field != nil {
 		key := row[field.ID-first]

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// inOrderMs is how closely an event must precede the next one to be merged without a check of its payload. If it is invalid, it holds nothing back.
+// inOrderMs is the largest gap to the following event at which MergeTimes trusts Event.Time without decoding the payload.
+// Even if such an event is invalid, its time does not delay the events behind it.
 const inOrderMs = 100
 
 // MergeTimes returns a time for each waiting event of one input. The caller takes next from the input whose first time is

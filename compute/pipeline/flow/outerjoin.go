@@ -40,7 +40,7 @@ func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
 	o.unmatched.Insert(due, key, o.cell)
 }
 
-// emitDisplaced emits the row that the one with a number has pushed out of a window with a length, if it had no partner.
+// emitDisplaced emits the row that has just left a window with a length, if it had no partner. number is the link.number of the arriving row.
 func (o *streamJoin) emitDisplaced(side int, number uint64, at int64) {
 	if length := uint64(o.q.StreamJoin.Sides[side].Size); o.waits(side) && o.hasLength(side) && number > length {
 		due, key := o.unmatchedTimer(side, number-length, at)
