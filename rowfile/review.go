@@ -13,14 +13,14 @@ const (
 	maxKeywordBytes = 80
 )
 
-// Review looks for documents that are read as written but probably not as meant: several spellings of one keyword or one field name,
-// and numbers and dates in JSON strings. It changes no document.
+// Review looks for documents that are read as written but probably not as meant: several spellings of one field name or of one keyword
+// (a value of an enum-like field), and numbers and dates in JSON strings. It changes no document.
 type Review struct {
 	warn     func(string)
 	warnings int
 	isJSON   bool // the readers of other formats warn of types themselves
 	known    knownFields
-	oddities []string // those that AddRaw has warned of
+	oddities []string // the results of oddityOf that AddRaw has warned of
 
 	root   reviewedField
 	fields []*reviewedField
@@ -40,8 +40,8 @@ type reviewedField struct {
 	keywords     map[string]int // the first line of each short text, with its quotes and escapes
 	tooManyTexts bool
 
-	hasNumbers, hasWords bool
-	numberText, dateText example
+	hasNumbers, hasWords bool    // a word is a string that looks like neither a number nor a local date
+	numberText, dateText example // the first string that looks like a number, and like a local date
 	longWhole            example // a whole number that has a point and more digits than a double
 }
 

@@ -17,7 +17,7 @@ var identifierName = regexp.MustCompile(`^_|[a-z](Id|ID|Code|Key|Number|Version)
 // knownFields are the names that the target collection has.
 type knownFields struct {
 	exact  map[string]bool
-	folded map[string]string
+	folded map[string]string // from the result of foldName to the name
 }
 
 func knownFieldsOf(names []string) knownFields {
@@ -28,7 +28,7 @@ func knownFieldsOf(names []string) knownFields {
 	return k
 }
 
-// foldName removes letter case and separators, except the underscore that marks a field of the database.
+// foldName removes letter case and separators, except the underscore that begins a system field such as _key.
 func foldName(name string) string {
 	rest := strings.TrimLeft(name, "_")
 	return name[:len(name)-len(rest)] + strings.Map(func(c rune) rune {

@@ -24,7 +24,7 @@ type sheetSource struct {
 	ids     *jsonRows       // converts a column _id to the key; nil if there is none
 	dates   *dateFormat
 	warned  map[string]bool // the warnings that were given, by column and text
-	written int64
+	written int64           // bytes of all documents so far
 	ended   bool
 }
 

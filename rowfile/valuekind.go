@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// valueKind is what the text of one field looks like.
+// valueKind is what the text of one field looks like. In the names, a group is three digits after a thousands separator.
 type valueKind uint8
 
 const (
@@ -26,8 +26,8 @@ const (
 	decorated                      // $80, 12 %, (0.25)
 	localDate                      // 31.01.2024, 31 Jan 2024
 	quotedNumber                   // "12" in a file that quotes to say that a value is text
-	word
-	valueKinds
+	word                           // any other text
+	valueKinds                     // the number of kinds
 )
 
 // kindSet is a set of value kinds.
@@ -134,7 +134,7 @@ func isNumber[T string | []byte](text T) bool {
 	if at+1 < len(text) && text[at] == '.' && isDigit(text[at+1]) {
 		at = skipDigits(text, at+1)
 	}
-	if at == len(text) && at < 300 {
+	if at == len(text) && at < 300 { // too short to overflow a double, which ends near 1e308
 		return true
 	}
 	if at < len(text) && (text[at]|0x20 != 'e' || !isDigit(text[len(text)-1])) {

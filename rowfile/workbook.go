@@ -130,6 +130,7 @@ type sheetRecords struct {
 	record      record
 }
 
+// isNull implements recordSource. bodyReader calls it only for the field of an empty row.
 func (s *sheetRecords) isNull([]byte) bool { return true }
 
 func (s *sheetRecords) next() (*record, error) {

@@ -26,7 +26,7 @@ type archive struct {
 	expanded int64              // their bytes
 }
 
-// zipInput marks the errors of the input, and ends the reading of a directory that is too long.
+// zipInput wraps read errors in inputError, and limits the bytes that are read for the central directory.
 type zipInput struct {
 	at   io.ReaderAt
 	left int64

@@ -12,7 +12,7 @@ import (
 // maxPageHeader leaves room for statistics that hold two long values.
 const maxPageHeader = 16 << 20
 
-// column is a cursor over the entries of one leaf of the schema. An entry is two levels and, unless it is null, a value.
+// column is a cursor over the entries of one leaf of the schema. An entry is a repetition level, a definition level and, unless it is null, a value.
 type column struct {
 	reader         *Reader
 	path           string

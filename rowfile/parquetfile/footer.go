@@ -68,6 +68,7 @@ func damagef(format string, args ...any) error { return damageError{fmt.Errorf(f
 // footerMemory is what metadata of a length can take once it is decoded.
 func footerMemory(length int64) int64 { return length + 100*min(length, maxListElements) }
 
+// footerLength reads the last 8 bytes: the length of the metadata and a magic number. With the magic number at its start, a file has at least 12.
 func footerLength(at io.ReaderAt, size int64) (int64, error) {
 	tail, err := readRange(at, max(size-8, 0), min(size, 8))
 	switch {

@@ -225,7 +225,7 @@ func (c *column) appendDecimal(dst, raw []byte, scale int) ([]byte, error) {
 	switch {
 	case c.physical == format.Int32 || c.physical == format.Int64:
 		digits = strconv.FormatInt(c.integer(raw), 10)
-	case len(raw) > maxDecimalDigits*2/5:
+	case len(raw) > maxDecimalDigits*2/5: // a byte holds less than 2.5 decimal digits
 		return dst, fmt.Errorf("the decimal number has %d bytes, too many for a document", len(raw))
 	default:
 		n := new(big.Int).SetBytes(raw)

@@ -33,7 +33,7 @@ type field struct {
 	label      []byte // the name as JSON, and a colon
 	shape      shape
 	repetition format.FieldRepetitionType
-	rep, def   byte // the levels of a value that is present
+	rep, def   byte // the repetition and definition levels of a value that is present
 	children   []*field
 	columns    []*column // of all leaves below it
 	scalar     scalar

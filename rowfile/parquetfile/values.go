@@ -96,7 +96,7 @@ func checkRuns(data []byte, bitWidth, count int) (runs []byte, total int64, err 
 		}
 		at += int64(n)
 		length, size, needed := int64(header>>1), int64(bitWidth+7)/8, int64(bitWidth+7)/8
-		if header&1 == 1 {
+		if header&1 == 1 { // a bit-packed run, whose header counts groups of 8 values
 			length, size = length*8, length*int64(bitWidth)
 			needed = (min(length, int64(count)-total)*int64(bitWidth) + 7) / 8
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxColumns  = 16384 // XFD
+	maxColumns  = 16384 // Excel's limit: its last column is XFD
 	maxRowBytes = 64 << 20
 	maxMerges   = 100_000
 )

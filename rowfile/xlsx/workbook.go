@@ -1,4 +1,5 @@
-// Package xlsx streams the cells of a workbook in the format Office Open XML, with their types.
+// Package xlsx streams the cells of a workbook in the format Office Open XML, with their types. A workbook is a zip archive, whose files
+// the format calls parts.
 //
 // # Guarantees
 //
@@ -37,8 +38,8 @@ type Workbook struct {
 	parts    Parts
 	strings  sharedStrings
 	styles   []numberFormat // by the style of a cell
-	date1904 bool
-	stale    bool // the writer asks for all formulas to be computed
+	date1904 bool           // dates count days from 1904, not from 1900
+	stale    bool           // the file asks for a recalculation on load, so stored results of formulas may be wrong
 }
 
 type relationship struct{ kind, part string }
