@@ -1,7 +1,8 @@
 // Package replicated keeps the stores of several machines equal, by sending every batch through a raft log.
+// The machines form one raft group, and together serve one location (a site of the database).
 //
-// The leader of the log commits a claim, a record that begins its epoch as the writer.
-// It gets an Owner: a kv.DB whose Apply returns when a majority has the batch
+// The leader of the log commits a claim, a record that begins its epoch as the writer. Each of its later commits renews a
+// lease, during which it may read without asking the others. It gets an Owner: a kv.DB whose Apply returns when a majority has the batch
 // on disk and this machine has applied it. Every machine applies the same batches in the same order.
 //
 // # Guarantees
@@ -28,7 +29,7 @@
 //   - No batch of a Delegate follows the fence that Revoke commits.
 //   - A Delegate never reads a batch that follows its fence or the end of its owner's epoch.
 //
-// A fence is a lease record whose data is the number of the grant. Versions without delegates ignore that data.
+// A fence marks the end of a grant in the log. It is a leaseRecord whose data is the number of the grant; versions without delegates ignore that data.
 //
 // # Storage
 //

@@ -40,7 +40,7 @@ func (in inbox) run(from <-chan raft.RPC) {
 }
 
 // skipUpTo removes the entries that a snapshot covers from a request. They are committed, so they equal the leader's.
-// Raft would refuse them once they are cut, and the leader would answer with ever earlier ones.
+// Raft would refuse them once they are trimmed from the log, and the leader would answer with ever earlier ones.
 func skipUpTo(snapshot *raft.SnapshotMeta, request *raft.AppendEntriesRequest) {
 	if request.PrevLogEntry < snapshot.Index {
 		request.Entries = request.Entries[min(snapshot.Index-request.PrevLogEntry, uint64(len(request.Entries))):]

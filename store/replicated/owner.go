@@ -15,7 +15,7 @@ import (
 const (
 	// partBytes bounds a record, and with it the time and memory of one message between machines.
 	partBytes = 1 << 20
-	// leaseTime is how long after appending a record that was committed an owner may assume that it has no successor.
+	// leaseTime is how long an owner may assume that it has no successor after a commit. It counts from when the record was submitted.
 	leaseTime = 200 * time.Millisecond
 )
 

@@ -19,7 +19,7 @@ type snapshot struct {
 	Position uint64            `json:"position"`
 }
 
-// snapshotBytes is the size of what raft takes for the data of a snapshot: its Position.
+// snapshotBytes is the size of the snapshot data that raft sees, which is only the Position.
 const snapshotBytes = 8
 
 // snapshotStore keeps the latest snapshot in the log's store.

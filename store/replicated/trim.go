@@ -10,8 +10,8 @@ const (
 	// The log is cut after trimInterval or trimBytes, whichever comes first. Both bound what a restart replays.
 	trimInterval = time.Minute
 	trimBytes    = 64 << 20
-	// catchUpFactor times the retention is kept for a machine that is catching up. If the log were cut during each of its
-	// copies, it would never finish.
+	// The log may grow to catchUpFactor times RetainBytes for a machine that is catching up. If the log were cut while the machine
+	// receives a copy of the store, it would need another copy, and might never finish.
 	catchUpFactor = 4
 )
 

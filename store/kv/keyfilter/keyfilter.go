@@ -46,7 +46,7 @@ type Set struct {
 	misses [counters]missCount
 }
 
-// generation is an immutable list of filters.
+// generation is an immutable list of filters. Its copies share bytes, the memory that was requested since the last dropAll.
 type generation struct {
 	filters map[Space]*filter
 	bytes   *atomic.Int64
@@ -130,7 +130,8 @@ func (s *Set) Missed(key []byte) {
 		used := s.current.Load().bytes
 		before := used.Load()
 		s.build(space)
-		// Another attempt would only drop the other filters again. A size of 0 (all keys in memtables) is not recorded, because it could never halve.
+		// If this filter overflowed the budget mostly by itself, another attempt would only drop the other filters again.
+		// A size of 0 (all keys in memtables) is not recorded, because it could never halve.
 		if size > 0 && used.Load()-before > s.budget*3/4 && used.Load() > s.budget {
 			s.tooLarge[space] = size
 		}

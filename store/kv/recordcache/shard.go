@@ -14,7 +14,7 @@ const (
 	admitEvery = 8
 	// minSegmentRecords limits the size of a record. For a large one, the copy costs more than the search in the store.
 	minSegmentRecords = 4
-	maxInsertedBytes  = 256
+	maxInsertedBytes  = 256 // see admitsInsert
 	stripes           = 256
 	absentSlots       = 1024
 )
@@ -93,7 +93,7 @@ func sampled(hash, count uint64) bool { return ((hash^count)*goldenRatio>>32)%ad
 func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	alone := max(s.written[k.hash%stripes], s.rangeDeleted) <= visible
+	alone := max(s.written[k.hash%stripes], s.rangeDeleted) <= visible // no running write has touched the key
 	s.written[k.hash%stripes] = max(s.written[k.hash%stripes], write)
 	switch r := s.find(k); {
 	case r == nil:
