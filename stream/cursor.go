@@ -93,7 +93,7 @@ func (c *Cursor) Load() (found bool, err error) {
 		if c.Record, visitErr = DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
-		if c.passed = p.Passed; p.Passed == 0 {
+		if c.passed = p.Passed; p.Passed == 0 { // a snapshot has renumbered the batches
 			visitErr = c.renumber(v, coll)
 		}
 		return false

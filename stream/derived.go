@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A derived stream holds copies that the database makes of other data: dead letters, faults, queued requests, logs. Its
+// A derived stream holds copies that the database makes of other data: dead letters, error records, queued requests, logs. Its
 // sources decide who may read it, so they are recorded before anything is copied. The sources stay recorded until the
 // stream is dropped, because its messages outlive the subscription, function or pipeline that produced them.
 

@@ -142,7 +142,7 @@ func (l Log) Acknowledge(k *delivery.Consumer, a Acknowledgement) error {
 	return a.Apply(k, id)
 }
 
-// Apply is Log.Acknowledge for a message that is located.
+// Apply is Log.Acknowledge for a message whose ID the caller has from LocateFor.
 func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err error) {
 	held := k.Holds(id)
 	switch {
@@ -159,7 +159,7 @@ func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err er
 		return Translate(err)
 	}
 	ref, _ := ParseRef(a.ID)
-	parked, readErr := k.IsParked(id, ref) // the machine cannot tell a parked message from one that is done
+	parked, readErr := k.IsParked(id, ref) // subscription.Machine cannot tell a parked message from one that is done
 	switch {
 	case parked && (a.Failed || a.Released):
 		return nil

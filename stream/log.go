@@ -5,6 +5,9 @@
 // adds the subscriptions that all locations share. Package parking stores delayed and failed messages aside ("parks" them) and recalls
 // them when they are due, so that a position can advance past them.
 //
+// A batch is the messages that one transaction publishes to one stream. Each location numbers batches in the order of their arrival, so an
+// offset (subscription.ID) is valid only there. Installing a snapshot, a copy of the fabric from another location, renumbers them.
+//
 // # Guarantees
 //
 //   - Readers see only messages that are durable.
@@ -108,8 +111,8 @@ func (l Log) Changed() <-chan struct{} {
 	return l.Fabric.Streams().Watch(coll)
 }
 
-// EachBatch decodes and visits the batches with numbers in [from, end). It rejoins the fragments of a batch that compaction or an
-// erasure has split. It also visits a batch whose messages were all erased, so that readers can pass it.
+// EachBatch decodes and visits the batches with numbers in [from, end). It rejoins the fragments of a batch that compaction or the
+// erasure of personal data has split. It also visits a batch whose messages were all erased, so that readers can pass it.
 func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit func(uint64, []delivery.Message) bool) error {
 	var decodeErr error
 	var fragments []delivery.Message

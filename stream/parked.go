@@ -12,7 +12,7 @@ import (
 type ParkedTable struct {
 	Log        Log
 	ID         fabric.TableID
-	Replicated bool
+	Replicated bool // the table belongs to a partition, so other locations have it too
 }
 
 // ReadParked implements parking.Source.

@@ -37,7 +37,7 @@ func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedM
 	}
 }
 
-// round is a session that holds its deferred messages until they are due.
+// round is a session that holds its deferred messages until it ends, between minDeferral and maxDeferral after the first one.
 type round struct {
 	session
 	deferred []stream.Receipt // bounded by the subscription's limit on unacknowledged messages
@@ -97,6 +97,8 @@ func (r *round) Handle(ctx context.Context, messages []stream.LeasedMessage) err
 		return nil
 	}
 	e := errcode.From(err)
+	// These codes mean that a write has to wait for another location: the one that decides about a document or value, one that holds
+	// a share of a bounded counter, or those between which a person's data is moving.
 	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable && e.Code != errcode.SubjectMoving {
 		return err
 	}

@@ -19,7 +19,7 @@ type Message struct {
 	Due        int64       // Unix milliseconds; no consumer receives the message earlier
 	Properties value.Value // an object of strings, or null
 	Value      value.Value
-	Depth      int
+	Depth      int  // see the function Depth
 	Fault      bool // sets delivery.Tag.Fault; a message that joins a transaction loses it
 }
 

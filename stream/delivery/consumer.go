@@ -20,8 +20,8 @@ type Consumer struct {
 	err      error                   // why there will be no further messages
 	joined   uint64                  // the value of runner.round when the consumer joined
 	caughtUp bool                    // the stream has been read since the consumer joined, and its messages were delivered
-	leased   bool                    // the consumer is removed automatically when it holds no messages, or at the time until
-	until    time.Duration
+	leased   bool                    // the consumer is removed automatically when it holds no messages, or when the lease ends
+	until    time.Duration           // the end of the lease, in monotonic time
 }
 
 func (c *Consumer) wake() {

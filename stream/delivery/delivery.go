@@ -4,6 +4,9 @@
 // and wakes consumers. Subscriptions holds those of a fabric that have consumers. Each of them has one goroutine; a subscription
 // without consumers is a stored position and nothing else.
 //
+// "The machine" is the subscription.Machine. The window of a subscription is the unfinished messages that the machine has in memory; the window
+// of a consumer is the number of messages that it may hold at once.
+//
 // # Guarantees
 //
 //   - Each message is delivered until a consumer acknowledges it, or until it has used up its attempts. Then it goes to the
@@ -90,7 +93,7 @@ type Config struct {
 	subscription.Config
 	// StoreInterval is the least time between two stored positions, unless a caller waits for one.
 	StoreInterval time.Duration
-	// Linger keeps a subscription that has read ahead running for so long after its last consumer. The next one then joins it without
+	// Linger keeps a subscription that has read ahead running for this long after its last consumer. The next consumer then joins it without
 	// a new Start, so this suits only consumers that always pass the same Start.
 	Linger time.Duration
 	// Wanted selects the messages for consumers; the others count as acknowledged. Nil selects all.

@@ -66,7 +66,8 @@ func (s *runner) checkRoom() error {
 	return s.lot.CheckRoom()
 }
 
-// checkStream finds out whether the stream has ended while there is no reason to read it. Such a stream signals a change at once.
+// checkStream finds out whether the stream was dropped or replaced while fill has no reason to read it. Such a stream signals a change at once,
+// and a read past its end returns the error.
 func (s *runner) checkStream() error {
 	select {
 	case <-s.changed:
@@ -91,6 +92,7 @@ func (s *runner) fillPending(pending []subscription.ID) error {
 	return s.offer(messages, true)
 }
 
+// offer passes messages through the lot to the machine. pending says that they come from fillPending.
 func (s *runner) offer(messages []Message, pending bool) error {
 	var offered []parking.Message
 	now, skipped := s.clock.WallMs(), uint64(0)

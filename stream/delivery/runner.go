@@ -161,7 +161,8 @@ func (s *runner) deliver() error {
 	}
 }
 
-// maintain stores the position if that is due, ends leases, and returns how long the goroutine may wait.
+// maintain stores the position if that is due, ends leases, and returns how long the goroutine may wait. It stores nothing
+// if *failed is already an error, and sets *failed if storing fails.
 func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,7 +24,7 @@ func (l *Lot) Leave(consumer uint64) {
 	maps.DeleteFunc(l.failures, func(_ Ref, f failure) bool { return f.consumer == consumer && !f.acknowledged })
 }
 
-// Acknowledge finishes a message that is parked or in transit, and reports whether its last delivery went to this consumer.
+// Acknowledge finishes a message that is parked or in transit (Machine.InTransit), and reports whether its last delivery went to this consumer.
 // done is Machine.Done or Machine.DoneUpTo. Like Recall, it has to wait for the outcome of a prepared commit.
 func (l *Lot) Acknowledge(consumer uint64, id subscription.ID, ref Ref, done func(subscription.ID) error) bool {
 	if recalledAs, ok := l.ids[ref]; ok {

@@ -24,7 +24,7 @@ import (
 // Only the first message of a queue has a timer, so a retry costs the same however many messages wait behind it.
 const (
 	headerCell  = 'h'
-	copyCells   = 'm' // an erasure deletes these, as fabric.ParkedCopyCells
+	copyCells   = 'm' // equals fabric.ParkedCopyCells, by which an erasure of personal data finds the copies
 	timerCells  = 't'
 	queueCells  = 'k'
 	queuedCells = 'q'
@@ -92,10 +92,10 @@ func (h *header) emptied() header {
 type entry struct {
 	timer
 	ref    Ref
-	key    uint64
+	key    uint64 // the hash of the message's key
 	failed uint16
 	since  int64 // when it was first parked or due, whichever is later
-	queued bool
+	queued bool  // it waits in the queue of its key, not alone
 }
 
 func (e *entry) cell() []byte {

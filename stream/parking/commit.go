@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// maxLeaving is the number of messages that are worth a commit of their own.
+// maxLeaving is how many messages may wait to be parked before StoreBy asks for a commit at once.
 const maxLeaving = 2000
 
 // Unstored reports whether the position or the cells have changed since the last commit.
@@ -15,7 +15,7 @@ func (l *Lot) Unstored() bool {
 	return l.machine.Unstored() || l.machine.MayPark() || l.leaving.messages > 0 || l.dropPending
 }
 
-// StoreBy returns the time, in Unix milliseconds, from which deliveries wait for the next commit.
+// StoreBy returns the deadline of the next commit, in Unix milliseconds. A later commit would delay deliveries.
 func (l *Lot) StoreBy() (at int64, ok bool) {
 	if l.reparking || l.leaving.messages > min(maxLeaving, l.machine.Window/2) {
 		return 0, true
@@ -226,7 +226,7 @@ func (w *writer) remove(e entry) {
 	}
 }
 
-// touch makes Recall look at the timer that leads to an entry. A queue has no timer from here until setTimer.
+// touch makes Recall look at the timer that leads to an entry. It deletes the timer of a queue, and setTimer writes the new one.
 func (w *writer) touch(e entry) {
 	if !e.queued {
 		w.earliest = earlier(w.earliest, e.timer)

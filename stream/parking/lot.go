@@ -2,7 +2,8 @@
 // the limited set of messages that it holds in memory. A cell is one key and value of that table.
 //
 // A message is parked while it is not due, while it awaits a retry, and in a key-shared subscription while an earlier message of its key
-// is parked for a retry. When its time comes it is recalled into the window. Its cells stay until it is done.
+// is parked for a retry. When its time comes it is recalled into the window. Its cells stay until it is done (acknowledged or dead).
+// The messages that are parked behind each other under one key are its queue. A timer is a cell that is sorted by the time of a recall.
 //
 // A Lot is a state machine beside a subscription.Machine, without goroutine or clock. Its runner passes new messages through Offer, calls
 // Recall when RecallAt says so, and stores what Prepare returns in one transaction, followed by Committed. A failed commit needs no call.
@@ -12,7 +13,7 @@
 //   - A position passes a message only in the commit that parks it.
 //   - The cells mean the same at every location, and after a snapshot.
 //   - The cells hold a copy of the message, so it depends neither on the retention of its stream, which can be shortened, nor on compaction.
-//   - A queue holds the earliest messages of its key that are due and not done. Others are delivered only once all of it is in the window.
+//   - A queue holds the earliest messages of its key that are due and not done. Later ones are delivered only once the whole queue is in the window.
 //   - Memory and the work for a message do not depend on the number of parked messages.
 package parking
 

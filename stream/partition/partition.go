@@ -5,6 +5,9 @@
 // location the document's home, the only location that may write it. The term fences the previous owner: a Checkpoint is
 // committed only under the current term and at the current home. The next owner continues from the last checkpoint.
 //
+// An origin (clock.Origin) identifies a location; the origin of a message is the location that published it. A key group is the keys that hash
+// to one partition. A subscription is "moved" when Subscription.Seek gives it another start.
+//
 // Scheduler decides when to claim and Claims admits one claim at a time. Both are state machines without goroutines, clock or disk, which the
 // simulator drives. Coordinator is their runner for one fabric, and Set is its view of one subscription.
 //

@@ -156,7 +156,7 @@ func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
 	s.mu.Unlock()
 	s.sub.Log.Core.Promises().PinHome(fabric.PartitionsCollection, s.sub.Key(p), preferred, busy)
 	// The checkpoint is compared too, because the home (the right to write the partition) can leave and return without a new term.
-	stored, _ := doc.Get("reached")
+	stored, _ := doc.Get("reached") // the checkpoint
 	if o == nil || o.Log.Core != s.sub.Log.Core || o.term != r.Term || stored.Str() != "" && stored.Str() != o.checkpoint {
 		o = &Owned{Partition: p, Log: s.sub.Log, sub: s.sub, self: self, term: r.Term, checkpoint: fabric.CheckpointText(&r.Checkpoint)}
 		if o.Tracker, o.Position, o.failed, err = Begin(v, coll, p, r.Checkpoint); err != nil {

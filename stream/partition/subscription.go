@@ -96,7 +96,7 @@ func decodeSubscription(l stream.Log, name string, d *fabric.Document) (*Subscri
 		return nil, err
 	}
 	id, _ := doc.Get("id")
-	n, _ := doc.Get("slices")
+	n, _ := doc.Get("slices") // the stored name of Count
 	spec, _ := doc.Get("spec")
 	count, _ := n.Int64()
 	s := &Subscription{Log: l, Name: name, ID: id.Str(), Count: int(count), key: d.Key, rev: d.Rev()}

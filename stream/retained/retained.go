@@ -63,7 +63,7 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 	maxBytes := f.Limits().DocumentBytes
 	upgraded := f.FeatureLevel() >= feature.Cells || f.Streams().Tables().Replicates()
 	if coll, ok := f.Collection(name); ok && coll.Local || !upgraded {
-		maxBytes = 0 // a local document never merges, and an older location would show the copy to roles that hide its fields
+		maxBytes = 0 // omit fabric.RetainedCopy: a local document never merges, and an older version would show it to roles that hide its fields
 	}
 	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), encode(m, maxBytes))
 }

@@ -88,8 +88,8 @@ func (m *Machine) Park() (out []Unfinished) {
 	return out
 }
 
-// keysToPark selects the keys whose first message awaits a retry. A key stays while a consumer has one of its messages, which may
-// come back, and would have to be parked between the others.
+// keysToPark selects the keys whose first message awaits a retry. A key stays in the window while a consumer has one of its
+// messages, because that message may fail or be released, and would then have to be parked between the others.
 func (m *Machine) keysToPark(used occupancy) map[uint64]bool {
 	if len(m.blocked) == 0 {
 		return nil

@@ -48,8 +48,8 @@ type Left struct {
 	Failed uint16 // the number of failed attempts
 }
 
-// Position returns what has to be stored, and the number of the latest change in it. It passes the parked messages, whose cells are
-// committed with it.
+// Position returns what has to be stored, and the number of the latest change in it. The position advances past the messages in
+// parked, whose cells the caller commits with it.
 func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	p.Upto = m.doneUpTo
 	for id, failed := range m.pendingAttempts {

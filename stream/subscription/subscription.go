@@ -57,7 +57,7 @@ type Config struct {
 	MaxBackoff time.Duration
 	Attempts   uint16 // deliveries before a message goes to the dead-letter stream; 0 for any number
 	Window     int    // unfinished messages in memory: delivered, delayed, or waiting
-	Parks      bool   // Park selects the messages that wait for a time
+	Parks      bool   // parking is possible: Park may select delayed and failed messages
 }
 
 // Message is what the machine needs to know of a message.
@@ -67,7 +67,7 @@ type Message struct {
 	Key      uint64        // hash of its key; 0 for none
 	Delay    time.Duration // before its first delivery, or before the retry of a recalled message
 	Failed   uint16        // attempts of a recalled message
-	Parking  Parking       // selects it as Park does
+	Parking  Parking       // unless NotParked, the message is selected for parking at once
 	FailedBy uint64        // see Unfinished
 	Done     bool          // no consumer wants this message, nor the earlier ones that were not offered
 }
@@ -114,7 +114,7 @@ type item struct {
 	timedOut  bool   // its last delivery has ended with a timeout
 	delivered bool   // at least once
 	last      uint64 // the consumer that it was delivered to last
-	failedBy  uint64 // replaces last from its selection for parking until its next delivery
+	failedBy  uint64 // the value that last had when the message was selected for parking, which clears last
 }
 
 type consumer struct {
