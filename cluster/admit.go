@@ -14,8 +14,8 @@ type Admit struct {
 	Request JoinRequest
 	// Listed is true if the fabric's list names the location, or if the fabric has no list.
 	Listed bool
-	Needs  uint32    // the feature level needed to read what the fabric holds
-	Mesh   int       // the largest full mesh; above it, all members must support the links of replication/plan; 0 for no limit
+	Needs  uint32    // the feature level (package feature) needed to read what the fabric holds
+	Mesh   int       // the most members in a full mesh; above it, all must support the links of replication/plan; 0 for no limit
 	Knows  uint32    // the lowest feature level of the members; 0 while one is unknown
 	Reply  JoinReply // the caller sets Tenant and Founding; Origin is set on admission
 
@@ -102,8 +102,8 @@ func (a *Admit) admit(members member.Table) Effect {
 	return Append{Change: member.Change{Kind: member.Join, Origin: origin, Name: r.Name, Address: r.Address, Latitude: r.Latitude, Longitude: r.Longitude}}
 }
 
-// checkMeshLimit refuses to grow beyond a full mesh while any location lacks planned links.
-// In a fabric above the limit, all members have them.
+// checkMeshLimit refuses to grow beyond a full mesh while any location's version lacks the sparse topology of replication/plan.
+// In a fabric that is above the limit already, all members support it.
 func (a *Admit) checkMeshLimit(members int) Effect {
 	r := a.Request
 	switch {

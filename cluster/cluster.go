@@ -1,5 +1,5 @@
 // Package cluster holds the protocols by which locations join a fabric, leave it and are evicted from it, and by which the role of
-// its anchor moves. The anchor is the member that decides on membership.
+// its anchor moves. The anchor is the member that decides on membership. Each move of that role begins a new epoch.
 //
 // Each join starts a new incarnation of the location, with a new number: its origin, or identity. A fabric's list names the locations
 // that should hold it, and is stored in the directory (package listing). The member table has those that have joined.

@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// Salvage saves data that may exist only here: the local log after Fabric.Stable, and local
-// collections.
+// Salvage saves data that may exist only here: the local log entries that some member may lack, and the collections
+// that are not replicated.
 type Salvage struct{}
 
 // Drop removes the fabric and its data from this location.

@@ -24,8 +24,7 @@ import (
 //go:embed script.js
 var scriptModule string
 
-// Script is a transaction in JavaScript, as AQL clients send it. It runs with
-// the rights of its caller.
+// Script is a transaction in JavaScript, as the drivers of AQL databases send it. It runs with the rights of its caller.
 type Script struct {
 	Action string      // an expression: a function of Params
 	Params value.Value // any JSON
@@ -49,7 +48,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 		}
 	}
 	var r quickjs.Result
-	var wanted string
+	var wanted string // the region in which the script has to run instead
 	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
 		stored, err := idempotent.find(c)
 		if err != nil || stored != nil {

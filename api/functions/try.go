@@ -22,7 +22,7 @@ type Trial struct {
 	Writes  []TriedWrite // in their order
 	Omitted int          // writes beyond trialBytes, which are not in Writes
 	Took    time.Duration
-	bytes   int
+	bytes   int // the estimated size of all writes, omitted ones included
 }
 
 // TriedWrite is a call of a db method that would have written, published, or

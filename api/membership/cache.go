@@ -29,7 +29,7 @@ type table struct {
 	cache    *Cache
 	entries  map[string]*entry
 	fields   map[string]map[string]*field // by collection and field
-	observed atomic.Uint64                // the order of the last changelog record; 0 if unknown
+	observed atomic.Uint64                // the Order of the last changelog record that observe has applied; 0 if unknown
 }
 
 // field finds the entries that a document concerns, by the first term of their memberships.
@@ -50,7 +50,7 @@ type entry struct {
 	result
 
 	// Guarded by Cache.mu.
-	users int
+	users int // calls of acquire that are not released yet
 	idle  *list.Element
 }
 

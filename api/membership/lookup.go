@@ -23,7 +23,7 @@ const (
 // itemBytes is an allowance for a value in its array and in the hash table of a condition.
 const itemBytes = 96
 
-// Collection is what decides whether a collection can hold memberships.
+// Collection has the properties that decide whether a collection can hold memberships.
 type Collection struct {
 	Indexes []fabric.IndexSpec
 	// Unsuitable is for streams and time series, and for regional and local collections and materialized queries, whose changes do not reach other

@@ -77,7 +77,7 @@ func (p *period) used(unix, length time.Duration, counter int64) (used int64, re
 	return max(counter-m.counted, 0), m.end - unix
 }
 
-// add counts usage from before the counter was created.
+// add adjusts the usage of the current period by n without changing the counter, for example by usage from before a restart.
 func (p *period) add(n int64) {
 	for m := p.start.Load(); m != nil; m = p.start.Load() {
 		if p.start.CompareAndSwap(m, &periodStart{m.begin, m.end, m.counted - n}) {
@@ -224,7 +224,7 @@ func (m *Meter) CheckGrowth(name string) error {
 	if t == nil {
 		return nil
 	}
-	t.background.Add(1) // a connected consumer parks messages without any request that would cause a measurement
+	t.background.Add(1) // makes Measure look again: a connected consumer can store delayed messages without any request
 
 	if t.stored.Load() == 0 { // background work starts before plans can be read, and measurements start afterwards
 		return nil
@@ -265,7 +265,7 @@ func (m *Meter) setEpoch() {
 	}
 }
 
-// SentBefore counts what a tenant was sent today before this location started.
+// SentBefore counts what a tenant was sent today before this location started. It ignores a tenant that the meter does not know.
 func (m *Meter) SentBefore(tenant string, bytes int64) {
 	m.Each(func(t *Tenant) {
 		if t.Name == tenant {

@@ -1,7 +1,7 @@
 package metering
 
-// withoutReserve returns a limit less its last quarter. That reserve is closed to callers whom no limit of their own can restrain, such as
-// the visitors of static files, so that they cannot lock out the tenant's other callers.
+// withoutReserve returns a limit less its last quarter. Callers without a limit of their own, such as the visitors of static files,
+// may not use that reserve, so that they cannot lock out the tenant's other callers.
 func withoutReserve(limit int64) int64 { return limit - limit/4 }
 
 // CheckReserve fails with *LimitError if only the reserve is left of a tenant's requests, processor time or egress. It counts nothing.

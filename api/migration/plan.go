@@ -42,7 +42,7 @@ type Problem struct {
 	Message string
 }
 
-// digest identifies the text of a migration, whatever line endings a checkout has given it. For a bundle that is the digest of its entry
+// digest identifies the text of a migration, regardless of its line endings. For a bundle that is the digest of its entry
 // file, if the bundler has noted one: an update of an imported package is not an edit of the migration.
 func (m *Migration) digest() string {
 	var bundle struct {

@@ -34,7 +34,7 @@ type Tx interface {
 	Written() int64
 }
 
-// Runner changes the data of a fabric for the holder of its lock.
+// Runner changes the data of a fabric for the apply (the deployment of an application) that holds its lock.
 type Runner struct {
 	Fabric *fabric.Fabric
 	DB     Database

@@ -76,7 +76,7 @@ func unseeded(fab *fabric.Fabric, seed map[string][]json.RawMessage) (pending []
 	return pending, problems, nil
 }
 
-// collectionID differs between the lives of a collection, so that one that was dropped and created again is seeded again.
+// collectionID changes when a collection is dropped and created again, so that the new one is seeded too.
 func collectionID(fab *fabric.Fabric, name string) string {
 	if coll, ok := fab.Collection(name); ok {
 		return coll.ID()

@@ -28,14 +28,14 @@ const (
 	declareTimeout = 5 * time.Second
 )
 
-// ErrNotDeclared means that a global group could not be declared in a further stream. The error also wraps the cause.
+// ErrNotDeclared means that a global group (one that all locations share) could not be declared in a further stream. The error also wraps the cause.
 var ErrNotDeclared = errors.New("the global group could not be declared")
 
 // GroupRequest asks for the membership in a shared group in one stream.
 type GroupRequest struct {
 	Stream        Stream
 	Group, Filter string
-	Window        int
+	Window        int    // the most messages that the member holds unacknowledged
 	Create        bool   // the subscription of the group is created if it does not exist
 	Since         int64  // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
 	Like          string // a stream name; a new subscription is global if the group's subscription in that stream is global

@@ -82,7 +82,7 @@ func (s *Store) Count(streamName string) (count int, err error) {
 	return count, err
 }
 
-// List describes up to limit sessions of a stream, or just the one whose name is in the parameter only.
+// List describes up to limit sessions of a stream, or a single one if the parameter "only" names it.
 func (s *Store) List(ctx context.Context, streamName, only string, limit int) (out []api.SubscriptionInfo, err error) {
 	in, ok := s.Stream(streamName)
 	if !ok {
@@ -204,7 +204,7 @@ func (s *Store) whileDisconnected(ctx context.Context, streamName, name string, 
 }
 
 // Remove ends the filters that a session has for a stream, and the session with its last filter. The caller's right is to this stream only, so
-// a filter that belongs to another stream stays. It holds no messages of this one until its client returns.
+// a filter that belongs to another stream stays. The session holds no messages of this stream until its client returns.
 func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
 		next, p := n.head, &n.Progress

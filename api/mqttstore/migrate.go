@@ -15,10 +15,10 @@ import (
 
 // Earlier versions stored a session as a subscription of each stream that it read, with a legacyFilter as JSON in its declaration.
 type legacyFilter struct {
-	Filters map[string]byte `json:"filters"`
+	Filters map[string]byte `json:"filters"` // the QoS by topic filter
 	Shared  map[string]byte `json:"shared"`
 	Expires uint32          `json:"expires"` // 0 for never
-	Left    int64           `json:"left"`
+	Left    int64           `json:"left"`    // as head.Left
 }
 
 // legacyIDs is the number of packet ids, from 1, that those versions used for QoS 2. They did not store which ones the client held.

@@ -26,7 +26,7 @@ const parkedVersion = 1
 const maxChangedBytes = 1 << 20
 
 // Parked has the messages that a session has set aside before they were due. Its changes are committed with the next Progress, so the caller
-// stores one before it calls Recall for a stream again.
+// must store a Progress between two calls of Recall for the same stream.
 type Parked struct {
 	tables       map[string]tableSummary // as stored, by Stream.ID
 	changes      map[string]*tableChange // by Stream.ID

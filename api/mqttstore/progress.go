@@ -33,10 +33,10 @@ type Flight struct {
 	PacketID    uint16
 	QoS         byte
 	Retain      bool
-	Sent        bool // the client may have got the PUBLISH
-	Released    bool // the client has sent PUBREC, so only PUBREL is repeated
-	Shared      bool // the message also belongs to a group until the client acknowledges it
-	Identifiers []int
+	Sent        bool  // the client may have got the PUBLISH
+	Released    bool  // the client has sent PUBREC, so only PUBREL is repeated
+	Shared      bool  // the message also belongs to a group until the client acknowledges it
+	Identifiers []int // the subscription identifiers of MQTT 5
 }
 
 // Deferral is a message before the cursor that is still to be delivered, and is not Parked.

@@ -42,14 +42,14 @@ type head struct {
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
 }
 
-// Session is the session of a connected client. UnreleasedRecord and SaveUnreleased may run beside its other methods.
+// Session is the session of a connected client. UnreleasedRecord and SaveUnreleased may run concurrently with its other methods.
 type Session struct {
 	Present    bool // the session existed before this connection
 	Persistent bool // the session is stored; otherwise only Close may be called
 
 	// Open fills in these fields, and the caller may take them over.
 	Progress   Progress
-	Unreleased map[uint16]uint64 // a digest of each message, by packet id
+	Unreleased map[uint16]uint64 // a digest of each incoming QoS 2 message that awaits PUBREL, by packet id
 
 	Parked Parked
 

@@ -1,6 +1,9 @@
 // Package mqttstore is the storage behind the MQTT gateway: persistent sessions, the messages and retained messages of streams, and the
 // subscriptions behind shared groups. It starts no goroutine. The gateway checks rights with api.Streams.MayRead before it reads a Stream.
 //
+// A batch is the messages that one transaction publishes to a stream. Each location numbers the batches itself. Installing a snapshot from
+// another location renumbers them, so a batch number is valid only together with its numbering (fabric.Streams.Numbering).
+//
 // # Guarantees
 //
 //   - A method that stores returns when its write is durable. Concurrent writes of sessions share transactions.
@@ -88,7 +91,7 @@ type fabricState struct {
 func (cfg *Config) stateOf(f *fabric.Fabric) *fabricState {
 	key := weak.Make(f)
 	state, known := cfg.fabrics.LoadOrStore(key, &fabricState{firstUsed: cfg.Clock.WallMs()})
-	if !known { // each move opens another fabric, so the closed ones would add up
+	if !known { // each move between machines opens a new Fabric, so the entries of closed ones would add up
 		runtime.AddCleanup(f, func(owner weak.Pointer[Config]) { // a strong pointer would keep the fabric alive
 			if cfg := owner.Value(); cfg != nil {
 				cfg.fabrics.Delete(key)
@@ -159,7 +162,7 @@ func (s *Store) commit(w *write) error {
 	return err
 }
 
-// commitAll never runs twice at once with counts, so it can read and write them.
+// commitAll commits writes in one transaction. Writes with counts always pass through Store.writes, which serializes the updates of the counts.
 func (s *Store) commitAll(writes []*write) error {
 	var all write
 	for _, w := range writes {

@@ -26,7 +26,7 @@ type Runner struct {
 	Budget     time.Duration // of one query; it must not change while requests run
 	Properties Properties
 
-	engine   *query.Engine // not the machine's own, whose lists must not show an abandoned query
+	engine   *query.Engine // separate from the machine's engine, to keep abandoned queries out of the lists of running and slow ones
 	clock    env.Clock
 	readable func(*fabric.Collection) bool
 	backoff  backoff

@@ -2,6 +2,8 @@
 // that it requires, how it is metered, and whether it is audited.
 //
 // The table is the same for every protocol. Package gateway/openapi adds the HTTP paths and the JSON shapes.
+//
+// A verb is the method that does the work of an operation. The planet is the whole installation, with all its locations.
 package operation
 
 import "github.com/selvedge-db/selvedge/api/metering"
@@ -87,8 +89,8 @@ const (
 	TxIgnored                    // it touches no data, or finds the transaction itself
 )
 
-// FeedTicket specifies which feed tickets open a stream. Such a ticket has all rights of its creator, so the operation must
-// limit it.
+// FeedTicket specifies which feed tickets (short-lived credentials for feeds) an operation accepts. Such a ticket has all rights
+// of its creator, so the operation must limit it.
 type FeedTicket uint8
 
 // The feed tickets that an operation accepts.

@@ -17,7 +17,7 @@ const (
 	ByHeader
 	// Describes is ByHeader, but the parent answers for placed collections too, because it has their definitions.
 	Describes
-	// Counts is ByHeader, but its result may leave a region with the policy aggregates.
+	// Counts is ByHeader, but its result may leave a region whose policy is region.Aggregates.
 	Counts
 	// ByPath is ByHeader with the region in the path.
 	ByPath

@@ -2,7 +2,7 @@ package operation
 
 // Data table: the operations of the public interface.
 
-// groups has every operation once.
+// groups has every operation once. Package gateway/openapi has the path and a summary for each ID.
 var groups = []group{
 	// Access
 	{noFabric, []Spec{
@@ -241,7 +241,7 @@ var groups = []group{
 		{ID: "pullApplication", Right: Admin, Scope: OfFabric, Class: Queries},
 		{ID: "diffApplication", Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways},
 	}},
-	{fabricSettings, []Spec{ // it gets the contents by recalling the fabric, and is never forwarded to another location
+	{fabricSettings, []Spec{ // it gets the contents by moving the fabric to its machine (OnOwnerRecalling), and is never forwarded to another location
 		{ID: "applyApplication", Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways},
 	}},
 	// Pipelines

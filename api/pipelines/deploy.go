@@ -25,7 +25,8 @@ const (
 	maxPipelineNameBytes = 48
 )
 
-// subscriptionTypeFor maps a pipeline's placement (how its work is divided among locations) to the type of subscription that has the partitions which it needs.
+// subscriptionTypeFor maps a pipeline's placement (how its work is divided among locations) to the type of subscription
+// that has the partitions which it needs.
 var subscriptionTypeFor = map[pipeline.Placement]string{pipeline.ByOrigin: "shared", pipeline.ByKey: "key-shared", pipeline.SingleLocation: "failover"}
 
 // DeployRequest is a pipeline to deploy.
@@ -160,7 +161,7 @@ func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipeliner
 	}
 	old, err := pipelinerunner.Compile(previous.Text)
 	if err != nil {
-		return nil, nil // a later version wrote it
+		return nil, nil // a later version of Selvedge wrote the program
 	}
 	if abandoned { // removing the subscription drops all state
 		next = nil

@@ -41,11 +41,11 @@ type State = pipelinerunner.Status
 // Info describes a pipeline.
 type Info struct {
 	Name, Text, User string
-	Deployed         int64 // Unix milliseconds
-	Active           bool  // it runs; otherwise messages wait for it
-	Reads            string
+	Deployed         int64  // Unix milliseconds
+	Active           bool   // it runs; otherwise messages wait for it
+	Reads            string // its input streams, separated by commas
 	Writes           []string
-	Placement        string
+	Placement        string // a pipeline.Placement: how its work is divided among locations
 	Regional         bool   // it runs in the regions of its input, and only they know its progress
 	Faults           string // the stream for messages that it cannot process
 	FaultMessages    int64  // the messages in that stream, including refused requests and failed queries of sinks
@@ -219,7 +219,7 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	c.Observe(receipt.Vector)
 	plan, err := pipelinerunner.Compile(d.Text)
 	if err != nil {
-		return nil // a later version wrote it; its subscription is dropped with its stream
+		return nil // a later version of Selvedge wrote the program; its subscription is dropped with its stream
 	}
 	return cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, functions.CallEnv(p.service, c).DB, d, nil))
 }

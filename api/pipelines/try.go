@@ -27,8 +27,8 @@ const (
 	pipelineTrialTimeout = 20 * time.Second
 )
 
-// Try runs a program for messages, and then lets the time pass until its windows close. Without messages it only checks the program. Joins find the documents
-// that are given, by table and key, before those of the fabric. The caller needs the rights of a deployment.
+// Try runs a program for messages, and then lets the time pass until its windows close. Without messages it only checks the program.
+// Joins look in documents, an object by table and key, before they look in the fabric. The caller needs the rights of a deployment.
 func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api.StreamMessage, documents value.Value) (Trial, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return Trial{}, err

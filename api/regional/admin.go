@@ -12,7 +12,7 @@ import (
 type Admin interface {
 	// Create works on any machine. By default a region has the parent's locations, and refuses outsiders.
 	Create(context.Context, Ref, Change) error
-	// Update must run on the owner of the location, like Drop.
+	// Update must run on the machine that owns the location, like Drop.
 	Update(context.Context, Ref, Change) error
 	Drop(context.Context, Ref) error
 }
@@ -20,9 +20,9 @@ type Admin interface {
 // Change has settings of a region. Nil leaves one as it is.
 type Change struct {
 	Locations []string       `json:"locations"`
-	Outside   *region.Policy `json:"outside"`
-	Public    []string       `json:"public"`
-	Force     bool           `json:"force"` // remove locations that cannot hand over their writes
+	Outside   *region.Policy `json:"outside"` // what outsiders may read
+	Public    []string       `json:"public"`  // the fields, as COLLECTION.FIELD, by which outsiders may group aggregates
+	Force     bool           `json:"force"`   // remove locations that cannot hand over their writes
 }
 
 const (

@@ -34,13 +34,13 @@ type Handler func(context.Context, Inbound) ([]byte, error)
 
 // Directory is what the verbs need of their location to use regions.
 type Directory interface {
-	// List returns the regions of a fabric by name, or nil. It does not allocate, and the result must not be changed.
+	// List returns the regions of a fabric sorted by name, or nil. It does not allocate, and the result must not be changed.
 	List(tenant, fabric string) []Info
 	// URLs returns the addresses of a region's members, the nearest first.
 	URLs(Ref) []string
 	// Open returns the local copy of a region, with the definitions that its parent has here. The copy may be a read replica.
 	Open(context.Context, Ref) (*fabric.Fabric, error)
-	// Call runs a handler at the nearest reachable member, which may be this location. A call in doubt is not repeated.
+	// Call runs a handler at the nearest reachable member, which may be this location. A call whose outcome is unknown is not repeated.
 	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)
 	// CallAt runs a handler at one member.
 	CallAt(ctx context.Context, location string, ref Ref, method string, body []byte) ([]byte, error)

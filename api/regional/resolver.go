@@ -61,6 +61,7 @@ func (r Resolver) OfValue(p *region.Placement, v value.Value) (string, error) {
 	return r.orHere(p, name, err)
 }
 
+// orHere checks the region that a placement has chosen. If it chose none, the row goes to the named region, or else to one at this location.
 func (r Resolver) orHere(p *region.Placement, name string, err error) (string, error) {
 	if err != nil {
 		return "", errcode.Wrap(errcode.BadDocument, err)

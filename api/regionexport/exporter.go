@@ -51,7 +51,7 @@ func (e *Exporter) Regions(tenant, parent string) (all []region.Region) {
 	return all
 }
 
-// Region returns the definition of a region by the name of its fabric. An unknown one lets nothing leave.
+// Region returns the definition of a region by the name of its fabric. An unknown region gets the policy that lets no data leave it.
 func (e *Exporter) Region(tenant, fabricName string) region.Region {
 	parent, name := region.SplitFabric(fabricName)
 	for _, r := range e.Regions(tenant, parent) {
@@ -62,7 +62,7 @@ func (e *Exporter) Region(tenant, fabricName string) region.Region {
 	return region.Region{Name: name, Outside: region.Refuse}
 }
 
-// Run empties the outbox of the region whose fabric has an id, until the context ends.
+// Run empties the outbox of a region until the context ends. id identifies the region's fabric.
 func (e *Exporter) Run(ctx context.Context, env compute.Env, id string) {
 	sender := &export.Sender{Fabric: env.Fabric, ID: id, Location: env.Location, Clock: env.Clock, AwaitCopy: env.DB.AwaitSecondCopy,
 		Region: func() region.Region { return e.Region(env.Tenant, env.Name) },

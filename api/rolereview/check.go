@@ -20,7 +20,7 @@ type Declared struct {
 	Operations  policy.Operations
 }
 
-// Checked is the verdict on a declared role. Each text begins with the member that it is about.
+// Checked is the verdict on a declared role. Each text begins with the JSON member of the role that it is about.
 type Checked struct {
 	Rules    value.Value // in the form in which they are stored
 	Problems []string

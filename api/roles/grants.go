@@ -10,8 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Level is an access level of the compatible API. Subject is the resource that
-// it applies to.
+// Level is an access level: a coarse permission that a user or API key gets directly, without a role. Subject is the resource that it applies to.
 type (
 	Level   = access.Level
 	Subject = access.Subject

@@ -40,13 +40,13 @@ func (t *Table) leased(f Fabric) bool {
 }
 
 const (
-	closeTimeout = time.Second     // for long-lived requests to end in order
+	closeTimeout = time.Second     // for long-lived requests to end gracefully
 	abortTimeout = 2 * time.Second // for aborted ones to return
 )
 
 // Drain holds new requests for a fabric until Set, waits for those that run on this machine, and ends the long-lived ones.
-// If a request outlasts ctx, or there are leases, a forced Drain ends them. Otherwise it fails with ErrBusy,
-// and has neither ended nor held anything. A fabric must have only one Drain at a time.
+// If a request outlasts ctx, or there are leases, a forced Drain ends them. An unforced one then fails with ErrBusy,
+// ends nothing, and releases the held requests. A fabric must have only one Drain at a time.
 func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	if !force && t.leased(f) {
 		return ErrBusy

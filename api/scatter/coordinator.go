@@ -33,9 +33,9 @@ import (
 type Coordinator struct {
 	Directory      regional.Directory
 	Tenant, Fabric string
-	Regions        []regional.Info // Member is false if the reply passes through a location outside the region
-	Only           string          // the region that the caller has selected, if any
-	Caller         func() []byte
+	Regions        []regional.Info                     // Member is false if the reply passes through a location outside the region
+	Only           string                              // the region that the caller has selected, if any
+	Caller         func() []byte                       // encodes the caller's identity for the members
 	Outside        func(regional.Info) error           // makes the error that sends the client to the members
 	Hides          func(collection, field string) bool // as in distribute.Config
 	Clock          env.Clock
@@ -117,7 +117,7 @@ func (c *Coordinator) region(name string) regional.Info {
 	return regional.Info{}
 }
 
-// queryError gives a refusal the type of errors about a query's text, which callers of saved queries may not see.
+// queryError turns a refusal into a *query.Error. That type marks errors about a query's text, which are hidden from callers of saved queries.
 func queryError(refusal error) error {
 	if refusal == nil {
 		return nil

@@ -47,7 +47,7 @@ type stream struct {
 	page      Page
 	pageBytes int
 	items     []value.Value // what is left of the page
-	keys      []value.Value // items[0], taken apart
+	keys      []value.Value // the elements of items[0], which begin with its sort keys
 }
 
 // Open fetches the first pages, and makes r the final part. If the engine then fails to start r, the caller must close the result.

@@ -22,7 +22,7 @@ const PageRows = 16384
 
 // Request opens a regional part, or continues or closes its cursor.
 type Request struct {
-	Caller []byte
+	Caller []byte // from Coordinator.Caller
 	Cursor string `json:",omitempty"`
 	Close  bool   `json:",omitempty"`
 

@@ -9,10 +9,10 @@ import (
 
 // A session token has sections for eight fabrics, whose rows each hold a time
 // for one origin (the number of a location's incarnation). The rows of older
-// ones move to a ninth section, the overflow, where the origin of a row is 24
+// fabrics move to a ninth section, the overflow, where the origin of a row is 24
 // bits of its fabric's hash followed by 8 bits of the real origin. When the
 // overflow is full, its oldest rows collapse into one time, the floor, which
-// applies to every fabric. Older locations take the overflow for the section of
+// applies to every fabric. Older versions take the overflow for the section of
 // another fabric.
 const (
 	overflowFabric = math.MaxUint64

@@ -1,6 +1,6 @@
 // Package session encodes the token that carries what a client has seen to its next request, at this location or another.
 //
-// The text of a token is opaque to applications. The two clients read it to merge tokens:
+// The text of a token is opaque to applications. The Go and JavaScript clients read it to merge tokens:
 //
 //	base64url of
 //	+---------+----------+-- per fabric --------------------------------+
@@ -137,7 +137,7 @@ func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.T
 	return appendToken(dst, plainVersion, all)
 }
 
-// Token returns the token of a session that has seen some entries of one fabric, on a planet whose locations all run this version.
+// Token returns the token of a session that has seen some entries of one fabric, assuming that all locations run this version.
 func Token(tenant, name string, rows clock.Vector) string {
 	all := []section{{fabricHash(tenant, name), rows}}
 	if isLong(all) {

@@ -9,7 +9,8 @@
 // # Concurrent deploys
 //
 // If locations shared chunks, one could remove a chunk that a concurrent deploy reuses. Heads and chunks therefore belong to a
-// generation, to which only one incarnation of a location adds. The site is the head of the highest generation. A location continues
+// generation, to which only one incarnation of a location (its life from one join of the fabric on) adds.
+// The site is the head of the highest generation. A location continues
 // that generation if it is its own, and otherwise begins a higher one. It can then remove lower generations, because they never win again.
 package site
 

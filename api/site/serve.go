@@ -15,12 +15,12 @@ import (
 const Prefix = "/_site/"
 
 // sandbox gives a page an opaque origin. With allow-same-origin it could read the console's credentials. A popup may leave the sandbox,
-// as a payment provider's must; it is then as foreign to the page as to any other.
+// as a payment provider's must; the same-origin policy still keeps the page out of it.
 const sandbox = "sandbox allow-scripts allow-forms allow-modals allow-downloads allow-pointer-lock allow-popups allow-popups-to-escape-sandbox"
 
 // Address is what a request for a static file names.
 type Address struct {
-	Tenant, Fabric string // an empty tenant is the planet's own
+	Tenant, Fabric string // an empty tenant is the one that operates the installation
 	Path           string // empty, or with a leading slash
 	OwnOrigin      bool   // the host serves nothing but this site
 }

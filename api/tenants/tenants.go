@@ -1,4 +1,6 @@
 // Package tenants has the verbs that create, change and remove tenants and their plans. Package metering enforces their limits.
+//
+// The planet is the whole installation. One tenant operates it, and that tenant's user root is the planet's administrator.
 package tenants
 
 import (

@@ -35,7 +35,7 @@ type Logins struct {
 type Key [sha256.Size]byte
 
 // KeyOf returns the same key for every spelling of a user. Without a user name it uses the e-mail address and ignores the tenant,
-// as access.Login does. home is the planet's own tenant, the default.
+// as access.Login does. home is the default tenant, which operates the installation.
 func KeyOf(address, home, tenant, user, email string) Key {
 	if user == "" {
 		tenant, user = "", strings.ToLower(strings.ToUpper(email)) // as strings.EqualFold compares

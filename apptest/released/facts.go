@@ -4,7 +4,7 @@
 // such as "GET /version: .version string". A recorded fact must stay true, so additions pass, and a removal or a change of type
 // fails. A requirement is the reverse: a subject that was recorded must not gain one.
 //
-// Not guaranteed: meanings. A member that keeps its type and holds something else passes.
+// Not guaranteed: meanings. A JSON member that keeps its type and holds something else passes.
 package released
 
 import (

@@ -48,8 +48,8 @@ func (l Listing) ResetEverywhere(patch value.Value, everywhere bool) value.Value
 	return patch.With("everywhere", value.Null())
 }
 
-// Without returns the patch that takes a location off the list. A fabric that lives everywhere excludes only the given origin
-// in the system fabric, so a later location of that name holds it again.
+// Without returns the patch that takes a location off the list. A fabric that lives everywhere excludes only origin, the location's
+// number in the system fabric, so a later location of that name holds the fabric again.
 func (l Listing) Without(location string, origin clock.Origin) value.Value {
 	patch := value.Object(value.Member{Name: "locations", Value: value.Object(value.Member{Name: location, Value: value.Null()})})
 	if l.Everywhere && origin != 0 {

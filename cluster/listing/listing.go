@@ -43,9 +43,9 @@ import (
 
 // Listing is a fabric's entry in the directory.
 type Listing struct {
-	Key              string // the document's key
-	Rev              string // the document's revision
-	Stamp            clock.Stamp
+	Key              string      // the document's key
+	Rev              string      // the document's revision
+	Stamp            clock.Stamp // of the document's last write
 	Tenant, Name, ID string
 	Anchor           string // the location that decides on membership
 	Locations        map[string]bool
@@ -197,7 +197,7 @@ func Newer(a, b Listing) int {
 	return cmp.Compare(a.Generation(), b.Generation())
 }
 
-// epochStride is added to the epoch each time a location takes a new identity.
+// epochStride is added to the epoch, the upper half of an origin, each time a location takes a new identity.
 const epochStride = 0x100
 
 // Identity returns the origin that a location proposes for itself when it enters a fabric.

@@ -8,10 +8,10 @@ import (
 
 // Purge asks this member to remove a closed subject from its files.
 type Purge struct {
-	Hash  string
+	Hash  string // region.RecordKey of the subject's name
 	Round int
 	Stamp clock.Stamp // a stable entry that follows all entries with the subject's data
-	Now   bool
+	Now   bool        // as in fabric.Erasure
 }
 
 // Confirmation is a member's statement that its files no longer hold a subject.

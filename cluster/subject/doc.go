@@ -23,7 +23,7 @@
 //	reserved.Subjects       HASH           the record, a linearizable (strong) document; its home takes the steps
 //	reserved.Confirmations  a:HASH         the home has steps to take; holds the name until the documents are removed
 //	                        p:HASH         members have to purge
-//	                        c:HASH:ORIGIN  an incarnation has purged
+//	                        c:HASH:ORIGIN  the member with that number (clock.Origin) has purged
 //
 // Only the record outlives the work. Every transaction but a confirmation is conditional on the record's revision, so a plan
 // from a stale state fails.

@@ -50,7 +50,7 @@ func handler[Request, Reply any](verb func(*Member, context.Context, Request) (R
 // MoveRequest asks to move a subject of this region.
 type MoveRequest struct {
 	Subject string `json:"subject"`
-	To      string `json:"to"`
+	To      string `json:"to"` // the target region
 	ID      string `json:"id"` // of an earlier reply; a refusal of that move is reported, and no other move begins
 }
 
@@ -128,7 +128,7 @@ func (m *Member) receive(ctx context.Context, o Offer) (answer *Answer, err erro
 // EraseRequest asks to erase a subject of this region.
 type EraseRequest struct {
 	Subject string `json:"subject"`
-	Now     bool   `json:"now"`
+	Now     bool   `json:"now"` // as in fabric.Erasure
 }
 
 // Erase closes the last name of a subject unless it is closed, and returns the receipt so far.

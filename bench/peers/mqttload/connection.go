@@ -52,7 +52,7 @@ func (l *load) connect(id string, persistent bool, filter string) (*connection, 
 	if persistent {
 		flags = 0xc0
 	}
-	hello := append(appendString(nil, "MQTT"), 4, flags, 0, 0)
+	hello := append(appendString(nil, "MQTT"), 4, flags, 0, 0) // protocol level 4 is MQTT 3.1.1; no keep-alive
 	c.send(connectHeader, appendString(appendString(appendString(hello, id), "apikey"), l.password))
 	err = errors.Join(conn.SetDeadline(time.Now().Add(brokerTimeout)), c.expect(connackHeader, 0, 0))
 	if err == nil && filter != "" {
