@@ -7,8 +7,8 @@ type Code string
 // Row is one entry of the error catalogue.
 type Row struct {
 	Code   Code
-	Status int
-	Num    int
+	Status int // HTTP status
+	Num    int // errorNum in a reply; several codes can share one
 	// Text is the first half of the message and names what failed; Fail adds the cause. Help is the caller's next
 	// action.
 	Text, Help string
@@ -79,9 +79,9 @@ const (
 	StillReferenced    Code = "still-referenced"
 	InvariantBroken    Code = "invariant-broken"
 	UpgradeNeeded      Code = "upgrade-needed"
-	HomeUnreachable    Code = "home-unreachable"
+	HomeUnreachable    Code = "home-unreachable" // the home is the one location that decides about a document or value
 	OutOfBounds        Code = "out-of-bounds"
-	RightsUnreachable  Code = "rights-unreachable"
+	RightsUnreachable  Code = "rights-unreachable" // rights are a location's escrow share of a bounded counter
 	TenantLimit        Code = "tenant-limit"
 	CallerLimit        Code = "caller-limit"
 	PlanNotFound       Code = "plan-not-found"
@@ -285,7 +285,7 @@ func fileRows() []Row {
 	}
 }
 
-// queryRows are the errors of the query language; their numbers are those of the AQL family and differ from each other.
+// queryRows are the errors of the query language; their numbers are distinct, and match those of other databases that speak AQL.
 func queryRows() []Row {
 	return []Row{
 		{QueryKilled, 410, 1500, "query killed", "The query was killed, its cursor closed, or its client disconnected. Run it again if it is still needed.", 0},

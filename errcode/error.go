@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Error is the error that every verb returns. Num and Status come from its catalogue row.
+// Error is the error that every API operation returns. Num and Status come from its catalogue row.
 type Error struct {
 	Code    Code
 	Status  int
@@ -37,7 +37,7 @@ type Error struct {
 	// Region is the region that can answer, and URLs are the addresses of its members.
 	Region string
 	URLs   []string
-	// MovedTo is the new name of a data subject.
+	// MovedTo is the new name of a data subject (a person with their rows) that has moved to another region.
 	MovedTo string
 	cause   error
 }

@@ -1,6 +1,7 @@
 package errcode
 
-// The errors of regions.
+// The errors of regions, which are child fabrics that only some locations hold. A scope is the parent fabric or one region.
+// A data subject is a person with the regional rows that are filed under them.
 const (
 	RegionNotFound    Code = "region-not-found"
 	RegionExists      Code = "region-exists"

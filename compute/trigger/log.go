@@ -160,6 +160,6 @@ func (l *Log) pendingCounts() (growth map[string]Counts, done func()) {
 	return growth, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		maps.Copy(published, counts) // this has no effect if the counts were reset meanwhile
+		maps.Copy(published, counts) // this has no effect if the counts were reset since pendingCounts
 	}
 }

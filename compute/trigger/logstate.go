@@ -26,7 +26,7 @@ func (l *Log) State() LogState {
 	return s
 }
 
-// Restore replaces the lines and counts. No runner may use the log meanwhile.
+// Restore replaces the lines and counts. No runner may use the log during the call.
 func (l *Log) Restore(s LogState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -36,7 +36,7 @@ func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *funct
 	if err != nil {
 		return err
 	}
-	if early := fn.Created - clock.WallMs(); early > 0 { // its subscriptions would begin after its first requests and timers
+	if early := fn.Created - clock.WallMs(); early > 0 { // the subscriptions begin at fn.Created, and would miss earlier requests and timers
 		if err := env.Sleep(ctx, clock, time.Duration(early)*time.Millisecond); err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ type runner struct {
 	env compute.Env
 	log *Log
 
-	// The state at the last listing.
+	// The state at the last call of tasks.
 	needed   map[compute.SubscriptionID]bool
 	schema   *schema.Schema
 	revision int // grows when needed or schema changes
@@ -79,7 +79,7 @@ func (r *runner) tasks(context.Context) ([]compute.Task, error) {
 	return append(tasks, sweep, compute.Task{Name: "sources of streams", Version: r.revision, Run: sources}), nil
 }
 
-// tasksOf returns the tasks of a trigger: its consumers, and the clock that publishes its messages if it has one.
+// tasksOf returns the tasks of a trigger: its consumers, and for a schedule or timers the task that publishes the due messages.
 func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 	add := func(name string, run func(context.Context, func()) error) {
 		tasks = append(tasks, compute.Task{Name: t.function + name, Version: t.subscription(), Run: run})

@@ -1,6 +1,7 @@
 // Package trigger runs the functions of a fabric for the messages of streams, for schedules and for timers, and keeps their logs.
 //
 // Everything that triggers a function is a message. A schedule or a timer publishes one when it is due, and the function consumes that stream.
+// The HTTP requests that a function queues are messages too; package outbox sends them.
 //
 // # Guarantees
 //

@@ -47,7 +47,7 @@ func ParseBundleMap(text string) (*BundleMap, error) {
 		}
 	}
 	m, line := &BundleMap{files: raw.Sources}, int32(0)
-	var fields [5]int
+	var fields [5]int // the running values of a segment, in the order that Map describes
 	for segments := range strings.SplitSeq(*raw.Mappings, ";") {
 		fields[0] = 0
 		for encoded := range strings.SplitSeq(segments, ",") {

@@ -101,7 +101,7 @@ func (e *Engine) outcome(r *quickjs.Result, out *output, lines *logWriter, err, 
 		return &quickjs.Error{Message: first}
 	case len(r.Value) == 0:
 		r.Value = []byte("null")
-	case r.Value[0] == '!': // the program returned a failure of its host
+	case r.Value[0] == '!': // the program passed on the error of a host call
 		var f quickjs.Failure
 		if json.Unmarshal(r.Value[1:], &f) == nil {
 			return &quickjs.Error{Name: "DatabaseError", Message: f.Message, Code: f.Code, MovedTo: f.MovedTo}
@@ -135,7 +135,7 @@ func (o *output) Write(b []byte) (int, error) {
 type logWriter struct {
 	to      *quickjs.Log
 	partial []byte
-	last    string
+	last    string // the last complete line, which becomes the message of a nonzero exit
 }
 
 // Write implements io.Writer.

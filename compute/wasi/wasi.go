@@ -134,11 +134,11 @@ func check(m wazero.CompiledModule) error {
 type run struct {
 	host       quickjs.Host
 	limits     quickjs.Limits
-	asks       int
-	answer     []byte
-	clock      func() (used int64)
-	hostTime   atomic.Int64 // processor time of host calls, in nanoseconds
-	inHostCall atomic.Bool  // a host call is running
+	asks       int                 // host calls that the program may still make
+	answer     []byte              // of the last host call, until the program fetches it
+	clock      func() (used int64) // processor time of the thread, in nanoseconds
+	hostTime   atomic.Int64        // processor time of host calls, in nanoseconds
+	inHostCall atomic.Bool         // a host call is running
 }
 
 type runKey struct{}

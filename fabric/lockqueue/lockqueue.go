@@ -31,7 +31,7 @@ const lockAllAfter = 4
 type Queue struct {
 	granted atomic.Int32 // granted locks, which commits must check
 	mu      sync.Mutex
-	age     uint64  // the last age assigned
+	age     uint64  // the last age assigned; ages are sequence numbers, so lower is older
 	list    []*Lock // sorted by age
 }
 
@@ -75,7 +75,7 @@ func (l *Lock) Ended() <-chan struct{} { return l.ended }
 func (q *Queue) Await(ctx context.Context, l *Lock, read []sequencer.Scanned) error {
 	reads := append(slices.Clone(*l.reads.Load()), read...)
 	if l.losses++; l.losses >= lockAllAfter {
-		reads = []sequencer.Scanned{{Ranges: []sequencer.Range{{}}}}
+		reads = []sequencer.Scanned{{Ranges: []sequencer.Range{{}}}} // the zero Range has every key
 	}
 	l.reads.Store(&reads)
 	for {

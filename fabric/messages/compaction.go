@@ -161,7 +161,7 @@ func (c *Compaction) lastOf(hash []byte) (m lastMessage, found bool, err error) 
 	if err != nil || !found {
 		return m, false, err
 	}
-	if len(data) != 12+codec.StampSize+1 {
+	if len(data) != 12+codec.StampSize+1 { // number and index, stamp, empty flag
 		return m, false, fmt.Errorf("last message of a key %x: %w", hash, kv.ErrCorrupt)
 	}
 	m.Position = Position{binary.BigEndian.Uint64(data), binary.BigEndian.Uint32(data[8:])}

@@ -44,7 +44,7 @@ type Counter struct {
 	spans    map[span]*summary
 	first    uint64 // spans before this number are forgotten
 	surveyed bool   // the times of the spans were read from the index of stamps
-	keyed    bool   // a count has asked for a key group; until then group 0 has all messages, and none is decoded
+	keyed    bool   // a count has asked for a key group; before the first such count, group 0 has all messages, and none is decoded
 }
 
 // span is a range of batch numbers. Its size is a power of fanout, and divides from.

@@ -1,5 +1,5 @@
 // Package messages stores the messages of a stream at one location, as batches in order of arrival. A batch has the same
-// stamp at every location, and a different number at each.
+// stamp (the hybrid logical time of its commit) at every location, and a different number at each.
 //
 // Keys, after the prefix of the collection:
 //
@@ -14,6 +14,8 @@
 // Numbers start at 1, increase by one and are never reused, even when all batches are deleted. Arrival times never decrease from one
 // number to the next. A batch is deleted together with its entry under s. Compaction splits a batch into records that can be deleted
 // separately; their keys have the index of their first message (u32) after the number.
+//
+// A digest is a checksum by which locations compare their data.
 //
 // The package is pure: it reads from a given reader, and returns the writes for the caller to commit.
 package messages
@@ -117,7 +119,7 @@ func (a PendingBatch) Number(n uint64, wallMs int64) {
 // Head records the progress of retention, truncation and compaction in a stream.
 type Head struct {
 	First uint64      // batches before this one are gone
-	Swept clock.Stamp // batches that the truncation with this stamp removes are gone
+	Swept clock.Stamp // the truncation with this stamp has deleted all its batches
 	Next  uint64      // above the number of every deleted batch; a truncation may remove the last batch and leave earlier ones
 
 	Since        int64    // Compaction.Since; 0 for a stream that is not compacted

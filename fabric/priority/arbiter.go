@@ -75,7 +75,8 @@ type Quantum struct {
 // Quantum begins a group of remote entries that has waited for the sequencer, in a fabric with a number of other members.
 //
 // The group may run as long as it has waited, which keeps a slow disk from starving it. The shorter of the last two waits counts,
-// so that a single slow sync does not lead to a long group. It may also outweigh the recent local commits, because every peer may write as much.
+// so that a single slow sync does not lead to a long group. The group may also have catchUpFactor times the bytes of the recent local
+// commits for each peer, because every peer may write as much as this location.
 func (a *Arbiter) Quantum(now, waited time.Duration, peers int) Quantum {
 	previous := time.Duration(a.lastWait.Swap(int64(waited)))
 	owed := a.localBytes.Swap(0) * catchUpFactor * int64(peers)

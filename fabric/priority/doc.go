@@ -1,6 +1,7 @@
-// Package priority decides how local commits and background work share the sequencer of a fabric.
+// Package priority decides how local commits and background work share the sequencer of a fabric, which is its only writer.
+// Remote entries are the log entries of other locations. A group is the work that shares one batch and one sync (group commit).
 //
-// An Arbiter lets local commits go before remote entries and upkeep. A Throttle works the other way: it slows down the writers of a
+// An Arbiter lets local commits go before remote entries and maintenance. A Throttle works the other way: it slows down the writers of a
 // time series whose compaction is behind.
 //
 // Guarantees: background work waits only for commits that were already queued, and each of its groups has a minimum size, so it never

@@ -1,9 +1,9 @@
 // Package regionschema copies the definitions of placed collections between a parent fabric and one of its regions.
 //
 // A placed collection stores its rows in regions, which are child fabrics. A scope is the parent or one region.
-// Every member copies each setting to the scope that has an older version of it. It does so in both directions, because an eviction
-// can make the parent lose a change that a region has kept. Owners, escrow and the activation of constraints stay in their scope, so
-// nothing that derives from rows reaches the parent.
+// Every location of the region copies each setting to the scope that has an older version of it. It does so in both directions, because the
+// eviction of a location can make the parent lose a change that a region has kept. The owning locations of documents, the escrow of bounded
+// counters and the activation of constraints stay in their scope, so nothing that derives from rows reaches the parent.
 package regionschema
 
 import (

@@ -56,7 +56,7 @@ const (
 	EndUsers    = "_system.endusers"    // trusted token issuers and the limits of end users
 	Revocations = "_system.revocations" // end users whose earlier tickets (signed credentials) are refused
 
-	Subjects      = "_system.subjects"      // the data subjects of a region that are moving, have moved or were erased
+	Subjects      = "_system.subjects"      // the data subjects (persons with their rows) of a region that are moving, have moved or were erased
 	Confirmations = "_system.confirmations" // which members of a region have purged an erased data subject
 	Exports       = "_system.exports"       // the rows of a region that wait to be written to its parent
 	ExportCursors = "_system.exportcursors" // in a parent: the last batch of rows from each region

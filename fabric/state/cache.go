@@ -67,6 +67,7 @@ func (r record) setValue(value []byte) {
 	binary.LittleEndian.PutUint16(r[12:], uint16(n))
 }
 
+// hashOf multiplies the owner by 2^64 divided by the golden ratio, which spreads consecutive numbers.
 func hashOf(owner uint64, key []byte) uint64 { return xxhash.Sum64(key) + owner*0x9e3779b97f4a7c15 }
 
 // find returns the record of a cell, or nil. Of two cells with one hash, the index has the later one.

@@ -53,6 +53,7 @@ func (t Timers) Cancel(at int64, key []byte) {
 	t.table.Delete(t.cellKey(make([]byte, 0, keyBuffer), at, key))
 }
 
+// lowerBound moves the stored bound down to a timer, given as time | key, if the timer is before it.
 func (t Timers) lowerBound(timer []byte) {
 	if bound := t.bound(); below(timer, bound) {
 		t.table.Put(t.prefix, timer)

@@ -78,8 +78,8 @@ type lazyDeadline struct {
 
 	mu      sync.Mutex
 	wanted  time.Time // zero for none
-	applied time.Time
-	active  int // operations in progress
+	applied time.Time // the one that the socket has
+	active  int       // operations in progress
 }
 
 func (d *lazyDeadline) set(t time.Time) error {

@@ -31,7 +31,7 @@ func (d *dispatcher) fromParked() error {
 	return nil
 }
 
-// firstDue returns when the flights can take the next delayed message, in Unix milliseconds.
+// firstDue returns the earliest due time of a delayed message, in Unix milliseconds. Parked ones count only while o has room for their copies.
 func (s *sources) firstDue(o *flights) (due int64, found bool) {
 	for _, d := range s.deferred {
 		if !found || d.Due < due {

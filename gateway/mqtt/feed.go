@@ -14,19 +14,19 @@ type feed struct {
 	mqttstore.Cursor // the messages before its position are handled
 	stream           mqttstore.Stream
 	subscriptions    []*subscription
-	woken            chan<- struct{}
-	fail             func(error)
+	woken            chan<- struct{} // wakes the client's sender
+	fail             func(error)     // ends the connection
 
 	backlog []*message         // read, and not yet returned by next
 	end     mqttstore.Position // the position after the backlog
 	drained bool               // the backlog came from the queue, so a signal on woken will announce more
-	barrier mqttstore.Position // of the default stream: the other feeds wait until this one has reached it
+	barrier mqttstore.Position // only for the default stream: the other feeds wait until this feed has reached this position
 
 	tail *tail // nil while the feed has no subscription
 	// The following fields are guarded by tail.mu.
 	queue       []*message
 	queuedBytes int
-	until       mqttstore.Position // the queue has all matching messages after it
+	until       mqttstore.Position // the queue has all matching messages after this position; earlier ones must be read from the store
 }
 
 // maxReadBytes limits what a feed reads ahead from the store.
@@ -77,7 +77,7 @@ func (f *feed) subscribedAt(filter string) uint64 {
 
 func (f *feed) finishBacklog() { f.backlog, f.Position = nil, later(f.Position, f.end) }
 
-// takeQueue makes the queue the backlog, unless the feed has older messages to read. It then returns the position up to which they go.
+// takeQueue makes the queue the backlog, unless the feed must first read older messages from the store. In that case it returns where they end.
 func (f *feed) takeQueue() (until mqttstore.Position, behind bool) {
 	if len(f.backlog) > 0 || f.tail == nil {
 		return until, false

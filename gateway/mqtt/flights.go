@@ -25,7 +25,7 @@ type flights struct {
 	list         []*flight // those with QoS 1 and 2 in order, including some that are done
 	unsent       []*flight // in order, including those with QoS 0
 	unsentBytes  int
-	copyBytes    int                       // of the flights in byID
+	copyBytes    int                       // of the message copies that the flights in byID carry; see maxCopyBytes
 	releases     []release                 // the PUBREL packets that are to be sent
 	resumed      map[mqttstore.Ref]*flight // shared flights of an earlier connection, whose groups may deliver them again
 

@@ -79,7 +79,7 @@ func (h *hub) setSender(s *sender, running bool) {
 	}
 }
 
-// useLane returns the commit queue that all connections with one credential share, whatever their addresses are.
+// useLane returns the commit queue that all connections with one credential share, regardless of their addresses.
 func (h *hub) useLane(e api.Envelope) *lane {
 	e.Address = ""
 	h.mu.Lock()

@@ -103,7 +103,7 @@ func (p *publisher) drain() error { return p.await(func() bool { return !p.runni
 // delay, such as that of a rate limit, so the client gets a PINGRESP twice in each keep-alive period.
 func (p *publisher) await(condition func() bool) error {
 	n := p.session
-	interval := n.idleTimeout / 3
+	interval := n.idleTimeout / 3 // idleTimeout is 1.5 keep-alive periods
 	for {
 		p.mu.Lock()
 		if condition() {

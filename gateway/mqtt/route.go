@@ -53,7 +53,7 @@ func (n *session) readConnect() (first *packets.Packet, replay []byte, err error
 	return first, in.recorded, err
 }
 
-// route returns nil if this machine runs the client's fabric, which then stays until detach. Otherwise the owner forwards the connection
+// route returns nil if this machine runs the client's fabric, which then cannot move until detach. Otherwise the owner forwards the connection
 // until it ends, and returns errForwarded. A move of the fabric calls shutDown.
 func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()) error {
 	routes := n.server.service.Routes

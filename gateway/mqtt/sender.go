@@ -29,7 +29,7 @@ type sender struct {
 	sources      sources
 	flights      flights
 	saveAt       time.Duration // monotonic; 0 while nothing waits to be stored
-	checkpointAt time.Duration
+	checkpointAt time.Duration // monotonic; see checkpointInterval
 }
 
 // ack is a PUBACK, PUBREC or PUBCOMP of a client.
@@ -183,7 +183,7 @@ func (s *sender) step() error {
 	return err
 }
 
-// take moves shared messages with QoS 2 from their groups to the session, because no other client may get them once this one may have them.
+// take moves shared messages with QoS 2 from their groups to the session, because no other client may get one that was possibly sent to this one.
 func (s *sender) take(list []*flight) error {
 	messages := make([]*mqttstore.GroupMessage, len(list))
 	for i, f := range list {

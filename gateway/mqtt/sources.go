@@ -34,7 +34,7 @@ type sources struct {
 	store   *mqttstore.Store
 	record  *mqttstore.Session
 	woken   chan<- struct{}
-	window  int
+	window  int // the limit of unacknowledged deliveries
 
 	subscriptions []*subscription
 	changed       bool    // the subscriptions differ from the stored ones

@@ -73,7 +73,7 @@ func (p *Part) merge(outcomes []Item) *errcode.Error {
 	}
 	for i, at := range p.positions {
 		outcomes[at].Text = elements[i]
-		if bytes.HasPrefix(elements[i], []byte(`{"error":true,`)) { // in a document, _id comes before a member of that name
+		if bytes.HasPrefix(elements[i], []byte(`{"error":true,`)) { // in a document, _id comes before a field named error
 			outcomes[at].Err = p.decodeError(elements[i])
 		}
 	}

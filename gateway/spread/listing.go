@@ -12,7 +12,7 @@ import (
 
 const (
 	pageRows = 2000
-	// maxKeylessRows bounds the points or messages that are fetched from a region. They have no key after which a second page could begin.
+	// maxKeylessRows bounds the time-series points or messages fetched from a region. They have no key after which a second page could begin.
 	maxKeylessRows = 10_000
 )
 

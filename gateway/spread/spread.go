@@ -87,7 +87,7 @@ func (p *Part) malformed() *errcode.Error {
 	return errcode.Fail(errcode.Internal, "the reply of region %s, with status %d, has an unexpected form", p.Region, p.Status)
 }
 
-// elements returns the array that is the reply, or its member result.
+// elements returns the array that is the reply, or the reply's field "result".
 func (p *Part) elements() ([]json.RawMessage, bool) {
 	var body struct{ Result []json.RawMessage }
 	var into any = &body
@@ -146,7 +146,7 @@ func (c *Collection) broadcast(ctx context.Context, r Request) []Part {
 	return parts
 }
 
-// Sum sends a request to all regions, and adds up the numbers in their replies, member by member.
+// Sum sends a request to all regions, and adds up the numbers in their replies, field by field.
 func (c *Collection) Sum(ctx context.Context, r Request) (value.Value, error) {
 	total, parts := value.Object(), c.broadcast(ctx, r)
 	for i := range parts {

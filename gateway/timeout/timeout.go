@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// maxPolls is how often Err reads the clock. For work that asks more often, the timer is cheaper.
+// maxPolls is how many calls of Err read the clock before the timer starts. For work that asks more often, the timer is cheaper.
 const maxPolls = 16
 
 // lazy stands in for a context of the standard library, which it creates on demand.

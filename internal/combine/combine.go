@@ -25,7 +25,7 @@ type call[T any] struct {
 var errAborted = errors.New("a shared operation was aborted")
 
 // Do returns the result of the operation that included the item, and whether it had no other. An operation is the run function of its first
-// caller. It gets items in the order of arrival, and further ones than the first only while the sum of their sizes is within limit.
+// caller. It gets the first item, and the following ones in order of arrival while the sum of their sizes is within limit.
 func (q *Queue[T]) Do(item T, size, limit int, run func([]T) error) (alone bool, err error) {
 	own := &call[T]{item: item, size: size, woken: make(chan struct{})}
 	q.mu.Lock()

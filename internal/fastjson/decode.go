@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// View is a json.RawMessage that may share the decoded text.
+// View is a json.RawMessage that may share memory with the input text.
 type View []byte
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -1,7 +1,7 @@
 // Package feature is the table of feature levels.
 //
 // Each location announces Current to its peers. A level includes all lower
-// ones, so the lowest level among the members of a fabric says what the fabric
+// ones, so the lowest level among the members (locations) of a fabric says what the fabric
 // may use. That level is 0 while a member has not been heard since the start.
 //
 // A feature that an older version would get wrong is guarded twice: Require
@@ -28,7 +28,7 @@ const (
 	Forms = 2
 	// Eager sends a heartbeat early when a peer's heartbeat asks for one (the Ask flag).
 	Eager = 3
-	// Promises enforces strong documents, invariants and the bounds of counters.
+	// Promises enforces the constraints of collections: documents with one writing location, invariants and the bounds of counters.
 	Promises = 4
 	// Roles enforces the roles and grants of users and API keys.
 	Roles = 5
@@ -52,7 +52,7 @@ const (
 	Generators = 15
 	// PackedSessions reads packed session tokens.
 	PackedSessions = 16
-	// Handover passes the state of a pipeline to the next incarnation of its location.
+	// Handover passes the state of a pipeline to the next incarnation of its location, which joins under a new number.
 	Handover = 17
 	// ChunkRecords answers a repeated bulk request from the idempotency records that each cover a chunk of its items.
 	ChunkRecords = 18
@@ -64,9 +64,10 @@ const (
 	Webhooks = 21
 	// Cells reads log entries and snapshots with the cells of state tables, and version 2 of the pipeline language.
 	Cells = 22
-	// Applications runs actions and the newer options of functions, trusts token issuers, and enforces revocations, limits of subjects and membership rules.
+	// Applications runs actions and the newer options of functions, trusts token issuers, and enforces revocations, limits of end users
+	// and the membership lookups of roles.
 	Applications = 23
-	// Regions keeps the rows of placed collections in their regions.
+	// Regions keeps the rows of placed collections in their regions: child fabrics that only some locations hold.
 	Regions = 24
 	// IdleHeartbeats suspends the heartbeats of idle fabrics.
 	IdleHeartbeats = 25

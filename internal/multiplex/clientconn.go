@@ -56,7 +56,7 @@ type clientConn struct {
 type pendingCall struct {
 	done     chan struct{}
 	id       uint32
-	received uint64 // by the connection, when the call began
+	received uint64 // clientConn.received when the call began
 	chunks   [][]byte
 	size     int
 	payload  []byte

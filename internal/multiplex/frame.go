@@ -39,7 +39,7 @@ const (
 	kindPing    // the server echoes it
 )
 
-// Field numbers a part of the request line, the status or a header. Other headers, such as Authorization, Host and
+// Field numbers an element of the request line, the status or a header. Other headers, such as Authorization, Host and
 // Origin, have no number, so a part cannot forge them.
 type Field byte
 
@@ -93,7 +93,7 @@ func (f *Fields) size() int {
 	n := 1
 	for i := range f {
 		if f[i] != "" {
-			n += 3 + len(f[i])
+			n += 3 + len(f[i]) // number u8, length u16, text
 		}
 	}
 	return n

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	minOverlaps      = 16 // calls that must meet another one before a connection is worth opening
+	minOverlaps      = 16 // calls that must overlap with another one before a connection is worth opening
 	handshakeTimeout = 10 * time.Second
 	idleInterval     = 20 * time.Second // twice this is below the usual timeout of proxies
 	redialPause      = time.Second

@@ -29,7 +29,7 @@ type header struct {
 func newServerConn(s *Server, r *http.Request, prefix string) *serverConn {
 	c := &serverConn{server: s, prefix: prefix, out: newSender(), drained: make(chan struct{}), running: map[uint32]*part{}}
 	template := http.Request{Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Host: r.Host, RemoteAddr: r.RemoteAddr, TLS: r.TLS, Body: http.NoBody}
-	c.template = template.WithContext(context.WithoutCancel(r.Context())) // abort cancels the parts, which saves each a shared lock
+	c.template = template.WithContext(context.WithoutCancel(r.Context())) // abort cancels the parts, so they need not lock a shared parent context
 	c.inherited = []header{{"Content-Type", []string{"application/json"}}}
 	for name, values := range r.Header {
 		switch name {

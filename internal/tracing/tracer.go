@@ -3,7 +3,7 @@
 // # Guarantees
 //
 //   - A nil Tracer and a nil Span are valid. They do nothing and allocate nothing.
-//   - The rate of spans is bounded, whatever clients send.
+//   - The rate of spans is bounded, regardless of what clients send.
 //
 // # Duties of callers
 //
@@ -71,7 +71,7 @@ func (t *Tracer) Request(ctx context.Context, traceparent, name string) *Span {
 	return start(t.backend, new(atomic.Int64), parent, Server, name)
 }
 
-// Message continues the trace of a message of a stream. It returns nil if the message has none, or if too many have.
+// Message continues the trace of a message of a stream. It returns nil if the message has no trace, or if the budget for messages is used up.
 func (t *Tracer) Message(parent Context, operation, stream string) *Span {
 	if t == nil || parent == "" || !t.messages.take(t.env.Clock) {
 		return nil

@@ -94,7 +94,7 @@ func (r *Repository) catalog(ctx context.Context) (*catalog, error) {
 	return c, err
 }
 
-// follow returns the unbroken run of segments after a snapshot, as far as a time needs them, and the time that they reach.
+// follow returns the unbroken run of segments after a snapshot, up to the one that covers wantMs, and the time that they reach.
 func (c *catalog) follow(s snapshotEntry, wantMs int64) (segments []Object, endMs int64) {
 	endMs = s.timeMs
 	for id := s.next; endMs < wantMs; id.number++ {

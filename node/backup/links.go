@@ -64,7 +64,8 @@ type link struct {
 	stale      bool      // a third generation ran in between, so the link comes from an old copy of the store
 }
 
-// resolveLinks fills in the starts. It passes over stale links, and those whose predecessor cannot be restored to its end.
+// resolveLinks fills in c.starts, the states from which a restore can replay the log. It skips
+// stale links, and those whose predecessor cannot be restored to its end.
 func (c *catalog) resolveLinks() {
 	c.starts = slices.Clone(c.snapshots)
 	stopMs := func(l link) int64 { return c.segments[segmentID{l.after.generation, l.after.number - 1}].untilMs }
@@ -140,7 +141,7 @@ func (c *catalog) lastSuccessor(s snapshotEntry) snapshotEntry {
 	return s
 }
 
-// neededByLinks names the objects that restore some generations from their links on.
+// neededByLinks names the objects that are needed to restore the given generations by way of their links.
 func (c *catalog) neededByLinks(generations map[uint64]bool) map[string]bool {
 	needed := map[string]bool{}
 	for _, s := range slices.Backward(c.starts) {

@@ -28,6 +28,7 @@ func Module(host, export string, pages uint32, code []byte, at int32, data strin
 		}
 		out = append(binary.AppendUvarint(append(out, id), uint64(len(all))), all...)
 	}
+	// The section ids are 1 types, 2 imports, 3 functions, 5 memory, 7 exports, 10 code and 11 data.
 	section(1, []byte{5, 0x60, 4, i32, i32, i32, i32, 1, i32, 0x60, 1, i32, 0, 0x60, 0, 0, 0x60, 4, i32, i32, i32, i32, 1, i32, 0x60, 1, i32, 0})
 	imports := []byte{5}
 	for _, f := range []struct {

@@ -20,7 +20,7 @@ var (
 // roomCheckBytes is how much a lease grows between two checks of the free space.
 const roomCheckBytes = 8 << 20
 
-// Folder shares the space for temporary files between owners. It is safe for concurrent use.
+// Folder shares the space for temporary files between owners, such as tenants. It is safe for concurrent use.
 type Folder struct {
 	Path    string // empty for the temporary folder of the system
 	Reserve int64  // bytes of the disk that stay free

@@ -8,6 +8,9 @@
 //   - the data keys of a folder, in its file SELVEDGE-KEYS (Ring), which seal
 //   - one key for each file, in the 96 bytes before its content.
 //
+// To seal is to encrypt and authenticate. Files can form groups (FS.Group), such as the tables of one fabric. Each group has its own
+// data key, so that Ring.Forget can make one group unreadable.
+//
 // When the location's current key changes, SELVEDGE-KEYS is rewritten and new files get new data keys. Files with old
 // data keys disappear over time, or immediately through Rewrite. A data key that no file needs is dropped from the
 // ring, which makes any remains of such files on the disk unreadable.

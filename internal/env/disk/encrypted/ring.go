@@ -284,7 +284,7 @@ func (r *Ring) drop(needed map[uint32]bool) error {
 
 // header precedes the content of an encrypted file:
 //
-//	magic 16 | number of the data key u32 | salt 28 | key of the file 32, sealed 16
+//	magic 16 | number of the data key u32 | salt 28 | encrypted key of the file 32 | GCM tag 16
 type header [headerBytes]byte
 
 const (
