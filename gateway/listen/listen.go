@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/rawsocket"
 )
 
 // Config describes a Port.
@@ -121,7 +122,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if !l.port.cfg.NoStallTimeout {
-		raw = &stallConn{Conn: newLazyConn(raw), clock: l.port.cfg.Clock}
+		raw = &stallConn{Conn: newLazyConn(rawsocket.Wrap(raw)), clock: l.port.cfg.Clock}
 	}
 	c := &conn{Conn: raw, port: l.port}
 	l.port.register(c)

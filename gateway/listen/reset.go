@@ -20,7 +20,7 @@ func SetResetOnClose(c net.Conn, reset bool) {
 	if reset {
 		linger = 0
 	}
-	if tcp, ok := raw.(*net.TCPConn); ok {
+	if tcp, ok := raw.(interface{ SetLinger(int) error }); ok {
 		_ = tcp.SetLinger(linger) // it fails only on a closed connection
 	}
 }
