@@ -61,7 +61,7 @@ func (t *followerTally) close() {
 // set adds the change since the previous report to the owner's metrics. The caller holds t.mu.
 func (t *followerTally) set(http web_.Tally, devices mqtt.Tally) {
 	if t.closed {
-		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed}
+		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed, Refused: http.Queries.Refused}
 	}
 	t.web.server.AddTally(&http, &t.http)
 	t.web.mqtt.AddTally(devices, t.mqtt)

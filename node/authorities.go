@@ -39,6 +39,9 @@ func (all *authorityConfigs) parse(v any) error {
 	if err := decoder.Decode(all); err != nil {
 		return fmt.Errorf("want {NAME: {ca: FILE, roles: [ROLE, ...], ...}}: %w", err)
 	}
+	if end := decoder.InputOffset(); strings.TrimSpace(text[end:]) != "" {
+		return fmt.Errorf("the JSON object ends at byte %d, and more text follows: check its braces", end)
+	}
 	return nil
 }
 

@@ -19,6 +19,10 @@ func TestConfigOfAuthorities(t *testing.T) {
 	if err != nil || c.MQTT.Authorities["a"].CA != "ca.pem" {
 		t.Errorf("from the environment: %+v, %v", c.MQTT, err)
 	}
+	_, err = LoadConfig([]byte(smallConfig), append(withTLS, `SELVEDGE_MQTT_AUTHORITIES={"a": {"ca": "ca.pem", "roles": ["r"]}}, "crl": "crl.pem"}}`))
+	if err == nil || !strings.Contains(err.Error(), "check its braces") {
+		t.Errorf("a revocation list after the end of the object: %v", err)
+	}
 	if _, err := load("ca: ca.pem, roles: [r]", nil); err == nil || !strings.Contains(err.Error(), "need TLS") {
 		t.Errorf("without TLS: %v", err)
 	}

@@ -53,3 +53,14 @@ func TestConfigRefusesLostText(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigHasOneDocument(t *testing.T) {
+	t.Parallel()
+	if _, err := LoadConfig([]byte("---\n"+smallConfig+"---\n# nothing\n"), nil); err != nil {
+		t.Errorf("separators alone: %v", err)
+	}
+	_, err := LoadConfig([]byte(smallConfig+"---\nencryption: {key-file: k}\n"), nil)
+	if err == nil || !strings.Contains(err.Error(), "line 15: --- begins a second") {
+		t.Errorf("settings after a separator: %v", err)
+	}
+}

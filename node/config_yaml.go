@@ -1,7 +1,10 @@
 package node
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"math"
 	"strconv"
 	"strings"
@@ -24,8 +27,8 @@ func parseYAML(text []byte) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var root yaml.Node
-	if err := yaml.Unmarshal(text, &root); err != nil {
+	root, err := onlyDocument(text)
+	if err != nil {
 		return nil, err
 	}
 	if err := tagAsText(&root); err != nil {
@@ -34,6 +37,21 @@ func parseYAML(text []byte) (map[string]any, error) {
 	var values map[string]any
 	err = root.Decode(&values)
 	return values, err
+}
+
+// onlyDocument parses a file whose settings are all in its first YAML document. Those of a later one would not take effect.
+func onlyDocument(text []byte) (root yaml.Node, err error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	for err = decoder.Decode(&root); err == nil; {
+		var next yaml.Node
+		if err = decoder.Decode(&next); err == nil && len(next.Content) > 0 && next.Content[0].Tag != "!!null" {
+			return root, fmt.Errorf("line %d: --- begins a second YAML document; remove that line, or the settings after it", next.Line)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return root, nil
+	}
+	return root, err
 }
 
 // tagAsText marks the scalars below n as strings. Its errors do not quote the value, which may be a secret.

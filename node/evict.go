@@ -163,7 +163,7 @@ func (e *evictor) warnings(steps []evictionStep) (texts []string) {
 func (e *evictor) result() []api.EvictedFabric {
 	out := make([]api.EvictedFabric, len(e.steps))
 	for i, s := range e.steps {
-		out[i] = api.EvictedFabric{Tenant: s.fabric.Tenant, Fabric: s.fabric.Name, Outcome: s.Outcome, Warning: strings.Join(e.warnings(e.steps[i:i+1]), "")}
+		out[i] = api.EvictedFabric{Tenant: s.fabric.Tenant, Fabric: s.fabric.Name, Outcome: s.Outcome, Warning: strings.Join(e.warnings(e.steps[i:i+1]), "; ")}
 		if s.TakeOver {
 			out[i].NewAnchor = s.Executor
 		}
