@@ -73,9 +73,9 @@ func roleRows() []row {
 	rise := func(kind string) row {
 		return row{what: "Rise of the p99 of short " + kind + "s beside a tenant at full load", unit: "ms", target: 10, limit: true,
 			value: func(f figures) (float64, float64, bool) {
-				alone, _, _ := one("tenants", kind+"_p99_ms_alone")(f)
+				alone, _, hasBaseline := one("tenants", kind+"_p99_ms_alone")(f)
 				beside, spread, ok := one("tenants", kind+"_p99_ms_shared")(f)
-				return beside - alone, spread, ok
+				return beside - alone, spread, ok && hasBaseline
 			}}
 	}
 	return []row{

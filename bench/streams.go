@@ -297,10 +297,9 @@ func subscribe(o Options) (r Result, err error) {
 	total := int64(o.Rate) * int64((o.Warmup+o.Duration)/time.Second)
 	planned := make([]time.Time, total+int64(o.Rate))
 	took := make([]latencies, len(p.services))
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ctx, fail := context.WithCancelCause(context.Background())
+	defer fail(nil)
 	var readers sync.WaitGroup
-	failed := make(chan error, len(p.services)+1)
 	warm := int64(o.Rate) * int64(o.Warmup/time.Second)
 	for i := range p.services {
 		reader, err := p.reader(ctx, i)
@@ -311,7 +310,7 @@ func subscribe(o Options) (r Result, err error) {
 			for range total {
 				m, err := reader.Next(ctx)
 				if err != nil {
-					failed <- fmt.Errorf("reading at %s: %w", p.names[i], err)
+					fail(fmt.Errorf("reading at %s: %w", p.names[i], err))
 					return
 				}
 				n, _ := strconv.ParseInt(string(m.Payload[:20]), 10, 64)
@@ -325,15 +324,12 @@ func subscribe(o Options) (r Result, err error) {
 	openLoop(o.Rate, (o.Warmup + o.Duration).Truncate(time.Second), func(i int64, at time.Time) {
 		planned[i] = at
 		if err := publish(p.services[0], i, 1); err != nil {
-			failed <- err
-			cancel()
+			fail(err)
 		}
 	})
 	readers.Wait()
-	select {
-	case err := <-failed:
+	if err := context.Cause(ctx); err != nil {
 		return r, err
-	default:
 	}
 	r.set("rate", float64(o.Rate))
 	r.set("cpu_seconds", cpu()-cpuBefore)

@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -68,6 +69,9 @@ func (q *liveQueries) act() {
 	if q.core != q.site.core {
 		q.open()
 	}
+	if q.feed == nil {
+		return // open has recorded the failure
+	}
 	q.follow()
 	for i, current := range q.run() {
 		staleSince, differs := q.differs[i]
@@ -114,7 +118,7 @@ func (q *liveQueries) follow() {
 			q.open()
 			return
 		default:
-			if code != "" {
+			if !errors.Is(err, context.Canceled) {
 				q.w.fail(check.Feeds, q.site, "following changes: %v", err)
 			}
 			return
