@@ -179,8 +179,8 @@ func (c constraintCheck) reserveUniqueValue(d *writing, fields []string, encoded
 		if err != nil || other == d.key || holder != "" {
 			return err
 		}
-		// A document that this transaction also writes is compared in its new state.
-		if o := c.p.find(c.keys.Document(nil, d.collection.Number, other)); o == nil || !o.dirty {
+		// A document that this transaction changes is compared in its new state, by reserveUniqueValues.
+		if o := c.p.find(c.keys.Document(nil, d.collection.Number, other)); o == nil || !o.changed {
 			holder = other
 		}
 		return nil

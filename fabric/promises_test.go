@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
 func TestPromisesAndStreamsWorkOnAReplacedCore(t *testing.T) {
@@ -29,4 +30,25 @@ func TestPromisesAndStreamsWorkOnAReplacedCore(t *testing.T) {
 	if in, _ := f.Collection("s"); in.Stream.Retention != retention {
 		t.Errorf("the retention is %v, want %v", in.Stream.Retention, retention)
 	}
+}
+
+func TestUnchangedDocumentKeepsItsConstraints(t *testing.T) {
+	t.Parallel()
+	r := shop(t, 1, "customer->customers")[0]
+	if err := r.declare("customers", "false", `{"unique":[["email"]]}`); err != nil {
+		t.Fatal(err)
+	}
+	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "indexed", Type: 2, Local: true}, nil))
+	r.mustSchema(fabric.CreateIndex("indexed", fabric.IndexSpec{Type: schema.Persistent, Fields: []string{"email"}, Unique: true}, new(fabric.Index)))
+	r.upkeep()
+	for _, name := range []string{"customers", "indexed"} {
+		holder, taker := put(t, name, "a", `{"email":"x"}`), put(t, name, "b", `{"email":"x"}`)
+		r.must(holder)
+		r.refused(fabric.UniqueViolated, `"a"`, write(t, fabric.Update, name, "a", `{"email":"x"}`), taker)
+		r.refused(fabric.UniqueViolated, `"a"`, taker, holder)
+		r.must(taker, put(t, name, "a", `{"email":"y"}`))
+	}
+	order := put(t, "orders", "o", `{"customer":"a"}`)
+	r.must(order)
+	r.refused(fabric.StillReferenced, "orders/o", order, remove("customers", "a"))
 }
