@@ -14,7 +14,7 @@ import (
 // An orphan is a document whose referenced parent was removed. Every location hides it at once. The location that removed the
 // parent also removes the orphan permanently, so that it does not reappear when the parent's key is reused.
 
-// orphanBatch is how many orphans one round examines.
+// orphanBatch is how many orphans one round examines at most.
 const orphanBatch = 1024
 
 // OrphanRemovals returns the next batch of orphan removals for which this location is responsible. It runs between group commits.
@@ -26,7 +26,7 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 	}
 	after := ps.orphanCursor
 	ps.orphanCursor = nil
-	left := orphanBatch
+	left, size := min(orphanBatch, c.limits.Writes), 0
 	for _, coll := range c.pub.schema.WithUpkeep() {
 		for _, f := range coll.References {
 			space := c.keys.OrphanSpace(f.Index.Number)
@@ -46,15 +46,19 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 				if err != nil {
 					return nil, false, corrupt(entry, err)
 				}
-				if responsible, err := ps.removedParent(f, key); err != nil {
+				record, _, err := c.db.Get(c.keys.Document(nil, f.From.Number, key))
+				if err != nil {
+					return nil, false, err
+				}
+				if responsible, err := ps.removedParent(f, key, record); err != nil {
 					return nil, false, err
 				} else if responsible {
-					writes = append(writes, NewWrite(removeOrphanOp, coll.Name, key, value.Value{}))
+					writes, size = append(writes, NewWrite(removeOrphanOp, coll.Name, key, value.Value{})), size+len(key)+len(record)
 				}
-			}
-			if left -= len(keys); left == 0 {
-				ps.orphanCursor = keys[len(keys)-1]
-				return writes, true, nil
+				if left--; left == 0 || size >= c.limits.BatchBytes/removalBatchDivisor {
+					ps.orphanCursor = entry
+					return writes, true, nil
+				}
 			}
 		}
 	}
@@ -63,11 +67,10 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 
 // removedParent reports whether this location is responsible for an orphan because it removed the parent. If the remover has left
 // the fabric, the anchor (the member that decides on membership) is responsible.
-func (ps *Promises) removedParent(f *schema.ForeignKey, key string) (bool, error) {
+func (ps *Promises) removedParent(f *schema.ForeignKey, key string, record []byte) (bool, error) {
 	c := ps.core
-	record, _, err := c.db.Get(c.keys.Document(nil, f.From.Number, key))
-	if err != nil || !codec.RecordOrphaned(record) {
-		return false, err
+	if !codec.RecordOrphaned(record) {
+		return false, nil
 	}
 	doc, err := value.Parse(codec.RecordText(record), storedLimits)
 	if err != nil {

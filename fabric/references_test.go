@@ -230,3 +230,28 @@ func TestStoredReferenceWithoutIndexRefusesRemovals(t *testing.T) {
 		r.must(remove("guests", "2"))
 	}
 }
+
+func TestOrphanRemovalsStayWithinLimits(t *testing.T) {
+	t.Parallel()
+	for name, limits := range map[string]fabric.Limits{"bytes": {BatchBytes: 4000}, "writes": {Writes: 7}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := shop(t, 2, "customer=>customers")
+			a, b := all[0], all[1]
+			a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "notes", Type: 2, Events: true, Extra: declaring("customer=>customers")}, nil))
+			a.must(put(t, "customers", "1", `{}`))
+			exchange(all)
+			a.must(remove("customers", "1"))
+			for i := range 20 {
+				b.must(put(t, "notes", fmt.Sprint(i), fmt.Sprintf(`{"customer":"1","text":%q}`, strings.Repeat("x", 400))))
+			}
+			exchange(all)
+			a.sync()
+			a.limits = limits
+			a.crash()
+			if n := a.disown(); n != 20 {
+				t.Errorf("%d orphans were removed, want 20", n)
+			}
+		})
+	}
+}
