@@ -152,7 +152,7 @@ func (v *View) Increase(collection, key, name string) (Increase, error) {
 	if err != nil {
 		return out, err
 	}
-	if !found || codec.RecordHidden(record) {
+	if !found || codec.RecordHidden(record) || c.Expiring() && v.Expired(c, value.Lazy(codec.RecordText(record))) {
 		return out, failure(NotFound, "document %q does not exist", key).in(collection, key)
 	}
 	doc, err := codec.DecodeDocument(record)

@@ -249,3 +249,21 @@ func TestSealNeedsToBeKnown(t *testing.T) {
 		t.Errorf("another field: %q", code)
 	}
 }
+
+func TestExpiredDocumentHasNoIncrease(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, "a", 1)
+	r.found()
+	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "lots", Type: 2, Expires: true}, nil))
+	if err := r.declare("lots", "null", `{"increasing":["n"]}`); err != nil {
+		t.Fatal(err)
+	}
+	r.must(put(t, "lots", "k", fmt.Sprintf(`{"n":1,"expireAt":%d}`, wallBase/1000+10)))
+	for ms, want := range map[int64]fabric.Code{0: "", 10_000: fabric.NotFound} {
+		v := r.core.NewView(wallBase + ms)
+		if got, err := v.Increase("lots", "k", "n"); fabric.CodeOf(err) != want {
+			t.Errorf("after %d ms: %+v, %v, want %q", ms, got, err, want)
+		}
+		_ = v.Close()
+	}
+}
