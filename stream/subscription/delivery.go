@@ -16,11 +16,23 @@ func (m *Machine) Join(number uint64, limit int) error {
 	return nil
 }
 
-// Allow changes how many messages a consumer takes at once. A limit of 0 stops further deliveries.
+// Allow changes how many messages a consumer takes at once. A limit of 0 stops further deliveries; with KeyShared the consumer
+// then owns a key only while it has a message of that key in flight.
 func (m *Machine) Allow(number uint64, limit int) {
-	if c := m.consumer(number); c != nil {
-		c.limit = limit
+	c := m.consumer(number)
+	if c == nil {
+		return
+	}
+	if c.limit = limit; limit > 0 || m.Mode != KeyShared {
 		m.unqueue(c)
+		return
+	}
+	c.queue = nil // Next queues a message again if the consumer still owns its key
+	for i := range m.items {
+		if it := &m.items[i]; it.consumer == c && it.state == ready {
+			m.release(it)
+			m.repeat(m.first + uint64(i))
+		}
 	}
 }
 
@@ -174,7 +186,7 @@ func (m *Machine) choose(it *item) *consumer {
 }
 
 // ownerOf binds a message to the consumer that owns its key. A key without an owner is assigned by rendezvous hashing, so
-// that most keys stay with their consumer when others come and go.
+// that most keys stay with their consumer when others come and go. It returns nil for such a key if every consumer has the limit 0.
 func (m *Machine) ownerOf(it *item) *consumer {
 	if it.consumer != nil {
 		return it.consumer
@@ -184,9 +196,12 @@ func (m *Machine) ownerOf(it *item) *consumer {
 		o = &owner{}
 		highest := uint64(0)
 		for _, c := range m.consumers {
-			if h := mix(it.key ^ mix(c.number)); o.consumer == nil || h > highest {
+			if h := mix(it.key ^ mix(c.number)); c.limit > 0 && (o.consumer == nil || h > highest) {
 				o.consumer, highest = c, h
 			}
+		}
+		if o.consumer == nil {
+			return nil
 		}
 		m.owners[it.key] = o
 	}
@@ -232,6 +247,9 @@ func (m *Machine) release(it *item) {
 		m.mayPark = m.mayPark || m.blocked[it.key] != nil
 		c.inFlight--
 		m.unqueue(c)
+		if o := m.owners[it.key]; o != nil && c.limit == 0 && m.detachIdleKey(o, it.key) {
+			delete(m.owners, it.key)
+		}
 	}
 }
 

@@ -53,3 +53,30 @@ func TestKeyWaitsForRetry(t *testing.T) {
 		}
 	}
 }
+
+// A leased pull is a consumer with the limit 0.
+func TestStoppedConsumerKeepsOnlyKeysInFlight(t *testing.T) {
+	t.Parallel()
+	m := New(Config{Mode: KeyShared, Window: 20}, Position{})
+	delivers := func(err error, want string) {
+		t.Helper()
+		var got []uint64
+		for d, ok := m.Next(); ok; d, ok = m.Next() {
+			got = append(got, d.ID.Number)
+		}
+		if err != nil || fmt.Sprint(got) != want {
+			t.Errorf("delivered %v, want %s: %v", got, want, err)
+		}
+	}
+	offer(m, 7, 7, 8, 7, 8, 9, 7)
+	delivers(m.Join(1, 3), "[1 2 3]")
+	m.Allow(1, 0)
+	delivers(nil, "[]")
+	delivers(m.Join(2, 20), "[6]")
+	offer(m, 10, 11, 12, 13, 14, 15)
+	delivers(nil, "[8 9 10 11 12 13]")
+	delivers(m.Done(ID{Number: 1}), "[]")
+	delivers(m.Done(ID{Number: 2}), "[4 7]")
+	m.Release(ID{Number: 3})
+	delivers(nil, "[3 5]")
+}

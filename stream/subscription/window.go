@@ -86,3 +86,23 @@ func (w *window) repeat(numbers ...uint64) {
 		w.redeliver = append(w.redeliver, number)
 	}
 }
+
+// detachIdleKey takes the queued messages of a key from its owner and hands them back to Next, unless the owner has a message of the
+// key in flight. It reports whether it did.
+func (w *window) detachIdleKey(o *owner, key uint64) bool {
+	var queued []uint64
+	for _, number := range o.consumer.queue {
+		if w.at(number).key == key {
+			queued = append(queued, number)
+		}
+	}
+	if len(queued) < o.messages {
+		return false
+	}
+	o.consumer.queue = slices.DeleteFunc(o.consumer.queue, func(number uint64) bool { return w.at(number).key == key })
+	for _, number := range queued {
+		w.at(number).consumer = nil
+	}
+	w.repeat(queued...)
+	return true
+}
