@@ -56,6 +56,9 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 		}
 	}
 	p, err := ParseInvariants(declared)
+	if err == nil {
+		err = checkConflictRules(declared)
+	}
 	d.Invariants = &p
 	for _, kind := range d.Kinds {
 		if err == nil && !slices.Contains(kinds[:], kind) {
@@ -63,6 +66,24 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 		}
 	}
 	return d, err
+}
+
+// checkConflictRules refuses a reference that asks for a conflict rule in a form that ParseInvariants reads as the default, parent.
+// It applies to new declarations only, because all versions must read a stored one alike.
+func checkConflictRules(invariants value.Value) error {
+	references, _ := invariants.Get(Referring)
+	for _, r := range references.Members() {
+		rule, _ := r.Value.Get("onConflict")
+		if !rule.IsNull() && rule.Kind() != value.KindString {
+			return fmt.Errorf(`invariants.reference: %s.onConflict is %.100s, want "parent" or "child"`, r.Name, rule)
+		}
+		for _, m := range r.Value.Members() {
+			if rule.Str() == "" && m.Name != "collection" && m.Value.Str() == "child" {
+				return fmt.Errorf(`invariants.reference: %s has the unknown member %.100q: write "onConflict": "child"`, r.Name, m.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // Declared returns the promises after a declaration. Existing promises keep their numbers, and Owner changes only if there were none.

@@ -86,3 +86,20 @@ func TestActivationIsOfOneDeclaration(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoredConflictRuleIsRefusedOnlyWhenDeclared(t *testing.T) {
+	t.Parallel()
+	for member, refused := range map[string]bool{
+		`"onconflict":"child"`: true, `"on_conflict":"child"`: true, `"onConflict":true`: true, `"onConflict":["child"]`: true,
+		`"onconflict":"parent"`: false, `"onConflict":null`: false, `"onConflict":""`: false, `"note":"x"`: false,
+	} {
+		text := `{"reference":{"a":{"collection":"child",` + member + `}}}`
+		invariants := parsed(t, text)
+		if _, err := Declare(nil, &invariants); (err != nil) != refused {
+			t.Errorf("declaring %s: %v", member, err)
+		}
+		if p := readPromises(`{"invariants":` + text + `}`); len(p.Reference) != 1 || p.Reference[0].HideChild {
+			t.Errorf("stored %s is read as %+v", member, p)
+		}
+	}
+}
