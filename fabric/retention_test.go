@@ -209,3 +209,26 @@ func TestACopySkipsNothing(t *testing.T) {
 		t.Errorf("skipped: %+v, %+v", done, fresh)
 	}
 }
+
+// The sweep of the first truncation keeps the first batch, which the second truncation removes.
+func TestSecondTruncationRestartsTheSweep(t *testing.T) {
+	t.Parallel()
+	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
+	a.found()
+	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{}}, nil))
+	a.join(b)
+	a.wall += 1000
+	a.renew()
+	a.publish("s", "late")
+	for range 600 { // more than one round deletes
+		b.publish("s", "early")
+	}
+	b.do(func() error { _, err := b.core.Truncate("s", b.wall); return err })
+	exchange([]*replica{a, b})
+	a.do(func() error { _, err := a.core.Upkeep(a.wall); return err })
+	a.do(func() error { _, err := a.core.Truncate("s", a.wall); return err })
+	a.upkeep()
+	if n := a.count("s"); n != 0 {
+		t.Errorf("the count is %d, want 0", n)
+	}
+}

@@ -157,8 +157,10 @@ func (streamKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 }
 
 // truncate deletes nothing at once. The messages become invisible, and upkeep deletes them in batches.
-func (streamKind) truncate(m *merging, _ *schema.Collection, _ clock.Stamp, _ clock.Vector, _ *sequencer.Prepared) error {
+func (streamKind) truncate(m *merging, coll *schema.Collection, _ clock.Stamp, _ clock.Vector, _ *sequencer.Prepared) error {
 	m.core.streams.pass.began = 0 // the next pass is due at once
+	// An unfinished sweep starts again, because this truncation may remove batches that it has kept.
+	delete(m.core.streams.pass.swept, coll.Number)
 	return nil
 }
 
