@@ -253,17 +253,34 @@ func (c *checker) toTimeForm(e ast.Expr, shape value.Value, op ast.Op) ast.Expr 
 	if shape.IsNull() || value.Equal(c.shapeOf(e), shape) {
 		return e
 	}
-	form := func(v value.Value) ast.Expr { return &ast.Literal{Pos: e.At(), Value: v} }
-	args := []ast.Expr{e, form(shape), form(value.String(op.String()))}
 	if l, ok := e.(*ast.Literal); ok {
 		noWarning := true
 		f, _ := fn.Lookup(fn.AsTime)
 		v := f.Eval(&fn.Context{Warn: func(int, string) { noWarning = false }}, []value.Value{l.Value, shape, value.String(op.String())})
 		if noWarning {
-			return form(v)
+			return &ast.Literal{Pos: e.At(), Value: v}
 		}
 	}
+	return asTimeCall(e, shape, op.String())
+}
+
+// asTimeCall returns the call that converts an expression when the query runs.
+func asTimeCall(e ast.Expr, shape value.Value, comparison string) ast.Expr {
+	args := []ast.Expr{e, &ast.Literal{Pos: e.At(), Value: shape}, &ast.Literal{Pos: e.At(), Value: value.String(comparison)}}
 	return &ast.Call{Pos: e.At(), Name: fn.AsTime, Args: args}
+}
+
+// boundOperator returns the operator that the optional flag args[flagAt] selects for a bound of IN_RANGE. known is false if the
+// flag is computed when the query runs.
+func boundOperator(args []ast.Expr, flagAt int, exclusive, inclusive ast.Op) (op ast.Op, known bool) {
+	if flagAt >= len(args) {
+		return exclusive, true
+	}
+	flag, known := args[flagAt].(*ast.Literal)
+	if known && fn.ToBool(flag.Value) {
+		return inclusive, true
+	}
+	return exclusive, known
 }
 
 // alignTimes converts one side of a comparison to the time form of the other.
@@ -312,7 +329,14 @@ func (c *checker) alignArgumentTimes(e *ast.Call) {
 	switch e.Name {
 	case "IN_RANGE":
 		shape := c.shapeOf(e.Args[0])
-		e.Args[1], e.Args[2] = c.toTimeForm(e.Args[1], shape, ast.OpGreaterEqual), c.toTimeForm(e.Args[2], shape, ast.OpLessEqual)
+		bound := func(at int, exclusive, inclusive ast.Op) ast.Expr {
+			op, known := boundOperator(e.Args, at+2, exclusive, inclusive)
+			if known || shape.IsNull() || value.Equal(c.shapeOf(e.Args[at]), shape) {
+				return c.toTimeForm(e.Args[at], shape, op)
+			}
+			return asTimeCall(e.Args[at], shape, fn.AnyComparison)
+		}
+		e.Args[1], e.Args[2] = bound(1, ast.OpGreater, ast.OpGreaterEqual), bound(2, ast.OpLess, ast.OpLessEqual)
 	case "POSITION", "CONTAINS_ARRAY":
 		e.Args[1], e.Args[0] = c.alignTimes(ast.OpIn, e.Args[1], e.Args[0])
 	case "MATCHES":

@@ -352,6 +352,9 @@ func (g *filler) filled(name string, start int64, next int) value.Value {
 // AsTime is the name of the function that the checker puts around what is compared with a time of a time series.
 const AsTime = "AS_TIME"
 
+// AnyComparison is the comparison argument of AsTime when the operator is not known before the query runs.
+const AnyComparison = "any"
+
 // The forms in which a time series shows its times.
 const (
 	TimeISO = "iso"
@@ -434,6 +437,12 @@ func asMoment(c *Context, v value.Value, iso bool, comparison string) value.Valu
 		f := v.Float64()
 		whole := math.Floor(f)
 		switch {
+		case f != whole && comparison == AnyComparison:
+			below := asMoment(c, v, iso, ">")
+			if below.Kind() != value.KindString {
+				return below
+			}
+			return value.String(below.Str() + "5") // sorts strictly between two milliseconds
 		case f != whole && (comparison == "<" || comparison == ">="):
 			whole++
 		case f != whole && comparison != ">" && comparison != "<=":

@@ -40,6 +40,11 @@ var timeQueries = []Meaning{
 	{`FOR p IN points FILTER p.at < 1e300 AND p.at > -1e300 RETURN p.v`, `[0,1,2,3]`},
 	{`FOR p IN points FILTER p.at > 1e300 OR p.at < -1e300 OR p.at == 1e300 RETURN p.v`, `[]`},
 	{`FOR p IN points FILTER IN_RANGE(p.at, "2030-01-31T12:01Z", "2030-01-31T12:03Z", true, false) RETURN p.v`, `[1,2]`},
+	{`FOR p IN points FILTER IN_RANGE(p.at, 1896091259999.5, 1896091320000.5) RETURN p.v`, `[1,2]`},
+	{`FOR p IN points FILTER IN_RANGE(p.at, 1896091200000.5, 1896091379999.5, true, true) RETURN p.v`, `[1,2]`},
+	{`FOR p IN points FILTER IN_RANGE(p.at, 1896091259999.5, 1896091320000.5, p.v < 0, p.v < 0) RETURN p.v`, `[1,2]`},
+	{`FOR p IN points FILTER IN_RANGE(p.at, 1896091200000.5, 1896091379999.5, p.v < 9, p.v < 9) RETURN p.v`, `[1,2]`},
+	{`FOR p IN points FILTER IN_RANGE(p.at, 1896091260000, "2030-01-31T12:03Z", p.v < 9, p.v < 0) RETURN p.v`, `[1,2]`},
 	{`FOR p IN points FILTER p.at >= "2030-01-31T12" AND p.at >= "2030-01" AND p.at > "2030" AND p.at < "2031" RETURN p.v`, `[0,1,2,3]`},
 	{`FOR p IN points FILTER p.at >= "2030-02-01" RETURN p.v`, `[]`},
 
