@@ -247,3 +247,23 @@ func BenchmarkAggregateOverRegions(b *testing.B) {
 		p.result(run)
 	}
 }
+
+func TestSelectedRegionRunsAnySearch(t *testing.T) {
+	t.Parallel()
+	p := newPlanet(t, region.Forward)
+	route := func(text string, stay bool) (*scatter.Route, error) {
+		c, r := p.request(text, query.Options{})
+		c.Only = "eu"
+		return c.Route(t.Context(), &r, stay)
+	}
+	for _, text := range []string{`FOR i IN 1..2 RETURN NEAR(customers, 0, 0, i)`, `FOR c IN WITHIN(customers, 0, 0, 9, "_d") RETURN c`} {
+		for _, stay := range []bool{false, true} {
+			if got, err := route(text, stay); err != nil || got.Home != "eu" {
+				t.Errorf("%s: %+v, %v", text, got, err)
+			}
+		}
+	}
+	if _, err := route(`FOR c IN cache RETURN NEAR(customers, 0, 0, c.n)`, false); err == nil || strings.Contains(err.Error(), region.Header) {
+		t.Errorf("with a local collection outside the region: %v", err)
+	}
+}

@@ -24,6 +24,7 @@ type analysis struct {
 	names     map[string]bool // of variables
 	variables int             // the next ID
 	err       error           // the first refusal
+	cutErr    error           // why the query cannot be cut, although it may run unchanged in its Home
 }
 
 func (a *analysis) fail(err error) { a.err = cmp.Or(a.err, err) }

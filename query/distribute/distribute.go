@@ -121,6 +121,9 @@ type Request struct {
 
 // Cut splits the query into its parts. It may be called only once, and only for a query that only reads.
 func (q *Query) Cut() (*Plan, error) {
+	if err := q.analysis.cutErr; err != nil {
+		return nil, err
+	}
 	c := &cutter{analysis: q.analysis, once: ast.Set{}, portable: ast.Set{}}
 	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.Home }); i >= 0 {
 		c.Regions, c.Confined = c.Regions[i:i+1], true

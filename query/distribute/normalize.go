@@ -114,8 +114,14 @@ func (n normalizer) search(c *ast.Call) ast.Expr {
 	return subquery(append(ops, returning(result))...)
 }
 
+// unsupported records that a search cannot be merged across regions. A confined query needs no merge if its region can run all of it.
 func (n normalizer) unsupported(c *ast.Call) ast.Expr {
-	n.fail(refuse("%s() over regions needs a constant limit of at least 1, and a constant name of its own for a distance; or %s", c.Name, useHeader))
+	const needs = "needs a constant limit of at least 1, and a constant name of its own for a distance"
+	if n.Confined {
+		n.cutErr = refuse("region %s cannot run the whole query, so %s() %s", n.Regions[0].Name, c.Name, needs)
+	} else {
+		n.fail(refuse("%s() over regions %s; or %s", c.Name, needs, useHeader))
+	}
 	return c
 }
 
