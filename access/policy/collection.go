@@ -227,6 +227,10 @@ func forbiddenChange(grants []*grant, old, next value.Value, path value.Path) va
 			}
 		}
 	}
+	// A null member counts as absent, but not inside a field that is entirely read-only: there it changes the field's value.
+	if !slices.ContainsFunc(grants, func(g *grant) bool { return g.allowsPart(path) }) {
+		return path
+	}
 	return nil
 }
 
@@ -243,6 +247,18 @@ func forbiddenMemberChange(grants []*grant, old, next value.Value, path value.Pa
 // allows reports whether all of a field may be written.
 func (g *grant) allows(path value.Path) bool {
 	return len(path) > 0 && !g.hidden.touches(path) && (g.change == nil || slices.ContainsFunc(g.change, path.HasPrefix))
+}
+
+// allowsPart reports whether a field, or a field below it, may be written.
+func (g *grant) allowsPart(path value.Path) bool {
+	hidden := g.hidden
+	for _, name := range path {
+		hidden = hidden.at(name)
+	}
+	if hidden != nil && hidden.whole {
+		return false
+	}
+	return g.change == nil || slices.ContainsFunc(g.change, func(p value.Path) bool { return path.HasPrefix(p) || p.HasPrefix(path) })
 }
 
 // ConditionFields returns the fields that decide whether a document is visible. An empty path means
