@@ -136,6 +136,8 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 		right = r.Worker(s.Name)
 	}
 	switch {
+	case s.Kind == KindStream && right.Has(policy.Write) && !right.Has(policy.Read):
+		return WriteOnly, nil
 	case right.Has(policy.Write):
 		return ReadWrite, nil
 	case right != 0, s.Kind == "" && len(member.roles) > 0:
