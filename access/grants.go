@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -88,6 +89,58 @@ func (g Grants) levelsIn(fabric string, implied bool) map[string]Level {
 	return out
 }
 
+// capsIn returns the levels on resources of the fabric Default that apply in a fabric. They are upper bounds and grant nothing.
+// A fabric with a level of its own is exempt from those that name no particular resource.
+func (g Grants) capsIn(fabric string) map[string]Level {
+	_, hasLevel := g[fabric][""]
+	caps := maps.Clone(g[Default])
+	maps.DeleteFunc(caps, func(resource string, _ Level) bool {
+		return resource == "" || hasLevel && strings.HasSuffix(resource, "/"+Default)
+	})
+	return caps
+}
+
+// capLevels lowers the resources without a level of their own to their caps. It adds only
+// entries that change a level, because any entry ends the admin right to the fabric.
+func capLevels(levels, caps map[string]Level) map[string]Level {
+	out := maps.Clone(levels)
+	for _, defaults := range []bool{true, false} { // named resources fall back to the capped defaults
+		for resource, limit := range caps {
+			kind, name, _ := strings.Cut(resource, "/")
+			if _, own := levels[resource]; own || defaults != (name == Default) {
+				continue
+			}
+			s := Subject{Kind: kind, Name: name}
+			if limit == WriteOnly && strings.HasPrefix(name, "_") { // rw on a fabric does not imply writing to its system collections
+				limit = NoAccess
+			}
+			if l := intersectLevels(inheritedLevel(levels, s), limit); l != inheritedLevel(out, s) {
+				out[resource] = l
+			}
+		}
+	}
+	return out
+}
+
+// inheritedLevel is levelAt, except that system collections ignore the default of their kind, as they do in roles.
+func inheritedLevel(levels map[string]Level, s Subject) Level {
+	if s.Kind == KindCollection && strings.HasPrefix(s.Name, "_") {
+		s = Subject{}
+	}
+	return levelAt(levels, s)
+}
+
+// intersectLevels returns the level that allows only what both allow.
+func intersectLevels(a, b Level) Level {
+	switch {
+	case a == ReadWrite:
+		return b
+	case b == ReadWrite, a == b:
+		return a
+	}
+	return NoAccess
+}
+
 // levelAt returns a subject's own level, or else the default of its kind, or else the level
 // of its fabric.
 func levelAt(levels map[string]Level, s Subject) Level {
@@ -120,7 +173,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	case member.all:
 		return ReadWrite, nil
 	case member.levels != nil && len(member.roles) == 0:
-		return levelAt(member.levels, s), nil
+		return levelAt(capLevels(member.levels, member.caps), s), nil
 	}
 	r, err := b.buildRights(id.Tenant, s.Fabric, member)
 	if err != nil {

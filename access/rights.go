@@ -23,6 +23,7 @@ type membership struct {
 	roles  []string
 	denies []string         // roles that a ticket omits; their denials still apply
 	levels map[string]Level // levels from grants, by resource; nil if grants do not apply
+	caps   map[string]Level // upper bounds on levels, from grants for all fabrics
 	// attributes merges those of the user, the key and the ticket. Later ones win.
 	attributes value.Value
 }
@@ -109,6 +110,7 @@ func (b *rolebook) membership(id Identity, fabric string) (membership, error) {
 		member.roles = effective.roles[fabric]
 		if effective.roles == nil || len(effective.grants) > 0 {
 			member.levels = effective.grants.levelsIn(fabric, effective.roles == nil)
+			member.caps = effective.grants.capsIn(fabric)
 		}
 	}
 	if id.Scope != "" {
@@ -135,7 +137,7 @@ func (b *rolebook) scoped(id Identity, fabric string, issuerRights membership) (
 	case s.Roles == nil && issuerRights.all:
 		member.roles = []string{RoleAdmin}
 	case s.Roles == nil:
-		member.roles, member.levels = issuerRights.roles, issuerRights.levels
+		member.roles, member.levels, member.caps = issuerRights.roles, issuerRights.levels, issuerRights.caps
 	case admin:
 		member.roles = s.Roles
 	default: // the ticket loses the roles that its issuer has lost
@@ -171,8 +173,8 @@ func (b *rolebook) buildRights(tenant, fabric string, member membership) (*polic
 		}
 	}
 	attributes := member.attributes.With("tenant", value.String(tenant))
-	rights, err := rightsWithLevels(roles, member.levels, attributes)
-	levels := streamLevels(member.levels)
+	rights, err := rightsWithLevels(roles, capLevels(member.levels, member.caps), attributes)
+	levels := cappedStreamLevels(member.levels, member.caps)
 	if err != nil || levels == nil {
 		return rights, err
 	}

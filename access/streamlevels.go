@@ -25,3 +25,19 @@ func streamLevels(levels map[string]Level) map[string]Level {
 	}
 	return out
 }
+
+// cappedStreamLevels is streamLevels with caps. It translates both before it combines
+// them, so that a cap on one kind of resource cannot raise the level of the other.
+func cappedStreamLevels(levels, caps map[string]Level) map[string]Level {
+	streamCaps := streamLevels(caps)
+	if streamCaps == nil {
+		streamCaps = caps
+	}
+	if streams := streamLevels(levels); streams != nil {
+		return capLevels(streams, streamCaps)
+	}
+	if streams := capLevels(levels, streamCaps); !maps.Equal(streams, capLevels(levels, caps)) {
+		return streams
+	}
+	return nil
+}

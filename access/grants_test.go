@@ -1,0 +1,70 @@
+package access
+
+import (
+	"strings"
+	"testing"
+)
+
+// grant gives the user ann levels that are written as FABRIC[/KIND/NAME]=LEVEL.
+func grant(t *testing.T, a *Access, levels string) Holder {
+	t.Helper()
+	ann := Holder{Tenant: "t", Name: "ann"}
+	for text := range strings.FieldsSeq(levels) {
+		subject, level, _ := strings.Cut(text, "=")
+		parts := strings.Split(subject+"//", "/")
+		if err := a.SetGrant(t.Context(), ann, Subject{parts[0], parts[1], parts[2]}, Level(level)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return ann
+}
+
+func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
+	t.Parallel()
+	for levels, same := range map[string]string{
+		"*/collection/c=none":                            "shop/collection/c=none",
+		"*/collection/c=ro shop=rw":                      "shop/collection/c=ro",
+		"*/restql/c=none":                                "shop/restql/c=none",
+		"*/stream/c8globals.s=wo":                        "shop/stream/s=wo",
+		"*/collection/*=none */collection/c=ro":          "shop/collection/*=none shop/collection/c=ro",
+		"*/stream/s=wo shop=ro":                          "shop=ro shop/stream/s=none",
+		"*/collection/*=rw":                              "shop=rw",
+		"*/collection/*=none shop=rw":                    "shop=rw",
+		"*/collection/c=rw shop=ro":                      "shop=ro",
+		"*/collection/c=none shop/collection/c=rw":       "shop/collection/c=rw",
+		"*/collection/s=ro shop/stream/*=none":           "shop/stream/*=none",
+		"*/stream/s=ro shop/collection/*=none":           "shop/collection/*=none",
+		"*/collection/_c=ro *=none shop/collection/*=rw": "*=none shop/collection/*=rw",
+	} {
+		var got [2][5]string
+		for i, text := range []string{levels, same} {
+			a := people(t, "ann")
+			grant(t, a, text)
+			r, err := a.Rights(Identity{Tenant: "t", User: "ann"}, "shop")
+			if err != nil {
+				t.Fatal(err)
+			}
+			r = r.KnowingStreams(func(name string) bool { return name == "s" })
+			got[i] = [5]string{r.Fabric().String(), r.Worker("c").String(),
+				r.Collection("c").Right().String(), r.Collection("_c").Right().String(), r.Collection("s").Right().String()}
+		}
+		if got[0] != got[1] {
+			t.Errorf("%s gives %q, want %q", levels, got[0], got[1])
+		}
+	}
+}
+
+func TestWriteOnlyLevelBesideARole(t *testing.T) {
+	t.Parallel()
+	a := people(t, "ann")
+	ann := grant(t, a, "shop/stream/s=wo")
+	if err := a.SetRole(t.Context(), "t", "shop", Role{"clerk", object(t, `{"collections":{"c":["read"]}}`)}); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.SetRoles(t.Context(), ann, "shop", []string{"clerk"}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := a.Level(ann, Subject{"shop", KindStream, "s"}); got != WriteOnly {
+		t.Errorf("level %q, %v, want wo", got, err)
+	}
+}
