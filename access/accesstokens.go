@@ -29,7 +29,7 @@ type AccessToken struct {
 }
 
 // validAt reports whether a key is valid at a time in Unix milliseconds.
-func (k *Key) validAt(now int64) bool { return k.Active && (k.Until == 0 || now < k.Until*1000) }
+func (k *Key) validAt(now int64) bool { return k.Active && (k.Until == 0 || now/1000 < k.Until) }
 
 // IsAccessToken reports whether a password has the form of an access token, which needs no user name.
 func IsAccessToken(password string) bool {
