@@ -129,7 +129,7 @@ func (t *Tenant) checkLimits(class Class, now time.Duration, l *Limits) error {
 	}
 	if l.ProcessorPerMinute > 0 {
 		used, remaining := t.periods.processor.used(unix, time.Minute, t.processorTime.Load())
-		if used >= l.ProcessorPerMinute*int64(time.Millisecond) {
+		if used/int64(time.Millisecond) >= l.ProcessorPerMinute {
 			return &LimitError{"processor-per-minute", used / int64(time.Millisecond), l.ProcessorPerMinute, "milliseconds", remaining}
 		}
 	}

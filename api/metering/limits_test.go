@@ -196,3 +196,14 @@ func TestGrowthNeedsNoPlanBeforeTheFirstMeasurement(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestHugeProcessorLimit(t *testing.T) {
+	t.Parallel()
+	b := new(hand).book(2)
+	b.Limits = func(string) *Limits { return &Limits{ProcessorPerMinute: 9999999999999} }
+	var w Work
+	defer b.End(&w)
+	if err := b.Begin(t.Context(), &w, "one", Reads); err != nil {
+		t.Error(err)
+	}
+}
