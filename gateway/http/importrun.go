@@ -258,7 +258,7 @@ func (r *importRun) write(batch []importRow, longDeadline bool) error {
 		documents, reply = api.PreviewImport(&r.request)
 		r.report.addPreview(documents)
 	case len(parsed) == 0 && (r.report.fromFile || r.report.rows+len(batch) > 1 && r.isNotJSON()): // overwrite must not empty the collection for a batch without valid rows
-	case r.report.fromFile && r.request.Overwrite && r.hasNoDocuments(): // nor for a misspelt primaryKey
+	case r.request.Overwrite && r.report.rows+len(batch) > 0 && r.hasNoDocuments(): // nor for a misspelt primaryKey
 		_, reply = api.PreviewImport(&r.request)
 	default:
 		if reply, err = q.server.service.Import(q.ctx, &q.call, r.request); err != nil {
@@ -331,6 +331,9 @@ func (r *importRun) answer(err error) error {
 	q := r.q
 	source := r.source.summary()
 	source.warnings = append(source.warnings, r.ignoredParameters()...)
+	if err == nil && r.request.Overwrite && !r.dryRun { // the first write clears Overwrite
+		source.warnings = append(source.warnings, "the collection was not emptied, because no row is valid; details=true lists the errors")
+	}
 	members := r.report.members(source, r.dryRun)
 	q.errorCounts(r.report.numbers)
 	if err == nil && r.dryRun {

@@ -259,3 +259,18 @@ func TestHeaders(t *testing.T) {
 		t.Errorf("session of two fabrics: %q after %q", got, token)
 	}
 }
+
+func TestOverwriteNeedsAValidRow(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	w.good(202, "POST", base+"/document/c", `{"_key":"k"}`)
+	const path = base + "/import?collection=c&overwrite=true&primaryKey=idd"
+	for _, body := range []string{`{"id":"a"}`, `[{"id":"a"}]`} {
+		got := w.good(201, "POST", path, body)
+		w.good(200, "GET", base+"/document/c/k", "")
+		wantMembers(t, got, map[string]string{"errors": "1", "warnings": "not emptied"})
+	}
+	w.good(201, "POST", path, `[]`)
+	w.bad(404, 1202, "GET", base+"/document/c/k", "")
+}
