@@ -351,7 +351,7 @@ var groups = []group{
 		{ID: "clearBacklog", Right: Read, Scope: OfCollection},
 		{ID: "clearBacklogs", Right: Read, Scope: OfContent},
 		{ID: "pullMessages", Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "acknowledgeMessages", Right: Read, Scope: OfCollection, Class: Writes, Transaction: TxJoined},
+		{ID: "acknowledgeMessages", Right: Read, Scope: OfCollection, Class: Writes, Removes: true, Transaction: TxJoined},
 		{ID: "extendLease", Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "removeSubscription", Right: Read, Scope: OfCollection},
 		{ID: "removeSubscriptions", Right: Read, Scope: OfContent},

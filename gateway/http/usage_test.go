@@ -94,3 +94,17 @@ func TestStateTablesCountAsStoredBytes(t *testing.T) {
 	w.most.Store(&api.TenantLimits{StoredBytes: 10_000})
 	w.bad(429, 30046, "POST", base+"/document/things", `{}`)
 }
+
+func TestAcknowledgeAtTheStorageLimit(t *testing.T) {
+	t.Parallel()
+	w := shop(t)
+	const mail = base + "/streams/s/subscriptions/mail"
+	w.good(202, "POST", base+"/streams/s", "")
+	w.good(200, "PUT", mail, `{}`)
+	w.good(202, "POST", base+"/streams/s/publish", "1")
+	w.server.service.MeasureTenants()
+	w.most.Store(&api.TenantLimits{StoredBytes: 10})
+	w.bad(429, 30046, "POST", base+"/streams/s/publish", "2")
+	got := w.good(200, "POST", mail+"/pull?wait=20", "")
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","ids":["`+ids(t, field(t, got, "result"), "id")[0]+`"]}`)
+}
