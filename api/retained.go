@@ -78,12 +78,8 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		return orNil(err)
 	}
 	// The right to publish includes the right to retain, so this commit checks no rights on the collection of retained messages.
-	receipt, err := c.Fabric.Commit(ctx, t)
-	if err != nil {
-		return AsError(err)
-	}
-	c.committed(&receipt)
-	return nil
+	_, err := commitMetered(ctx, t, c)
+	return orNil(err)
 }
 
 // retain returns the writes of a retained message.
