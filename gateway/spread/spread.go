@@ -72,6 +72,10 @@ func (p *Part) decodeError(text []byte) *errcode.Error {
 		InDoubt                 bool
 		Region, MovedTo         string
 		URLs                    []string
+		ID                      string `json:"_id"`
+		Key                     string `json:"_key"`
+		Rev                     string `json:"_rev"`
+		Present                 json.RawMessage
 	}{Index: -1}
 	if json.Unmarshal(text, &body) != nil || body.ErrorCode == "" {
 		return p.malformed()
@@ -79,6 +83,13 @@ func (p *Part) decodeError(text []byte) *errcode.Error {
 	e := errcode.Fail(body.ErrorCode, "")
 	e.Message, e.Index, e.InDoubt = body.ErrorMessage, body.Index, body.InDoubt
 	e.Region, e.URLs, e.MovedTo = body.Region, body.URLs, body.MovedTo
+	e.ID, e.Key, e.Rev = body.ID, body.Key, body.Rev
+	if len(body.Present) > 0 {
+		var err error
+		if e.Present, err = value.Parse(body.Present, value.DefaultLimits); err != nil {
+			return p.malformed()
+		}
+	}
 	return e.WithHelp(body.ErrorHelp)
 }
 

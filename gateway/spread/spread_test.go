@@ -101,3 +101,13 @@ func BenchmarkSplitAndMerge(b *testing.B) {
 		}
 	}
 }
+
+func TestErrorDetailsOfARegionSurvive(t *testing.T) {
+	t.Parallel()
+	e := errcode.Fail(errcode.BadParameter, "refused")
+	e.ID, e.Key, e.Rev, e.Present = "c/eu:k", "eu:k", "r", value.Int(1<<53+1)
+	p := Part{Status: e.Status, Reply: e.AppendJSON(nil)}
+	if got := p.failure().AppendJSON(nil); string(got) != string(p.Reply) {
+		t.Errorf("got %s, want %s", got, p.Reply)
+	}
+}
