@@ -215,5 +215,6 @@ func (q *request) setCollectionProperties() error {
 		return err
 	}
 	c, warnings, err := api.SetPropertiesAndWarn(q.ctx, q.server.service, &q.call, q.path.at(1), p)
+	warnings = append(warnings, ignoredViewProperties(body, &c)...)
 	return q.collection(c, err, warningsMember(append(warnings, misspeltProperties(body)...))...)
 }

@@ -29,6 +29,21 @@ func misspeltProperties(body value.Value) (warnings []string) {
 	return warnings
 }
 
+// ignoredViewProperties returns a warning for each property that a request tried to change along with the query of a materialized query.
+func ignoredViewProperties(body value.Value, c *api.CollectionInfo) (warnings []string) {
+	if c.Upkeep == nil {
+		return nil
+	}
+	properties := value.Object(collectionMembers(c)...)
+	for _, m := range body.Members() {
+		current, _ := properties.Get(m.Name)
+		if m.Name != "materialized" && slices.Contains(collectionProperties, m.Name) && !value.Equal(m.Value, current) {
+			warnings = append(warnings, fmt.Sprintf("%q has no effect: only the query of a materialized query can change", m.Name))
+		}
+	}
+	return warnings
+}
+
 // warningsMember is the member of a reply for warnings, or nothing if there are none.
 func warningsMember(warnings []string) []value.Member {
 	if len(warnings) == 0 {

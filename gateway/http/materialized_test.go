@@ -182,3 +182,15 @@ func TestMaterializedQueriesLeaveTheSystemAlone(t *testing.T) {
 		t.Errorf("documents of the system are in the rows: %s", got)
 	}
 }
+
+func TestRedefinitionWarnsOfOtherProperties(t *testing.T) {
+	t.Parallel()
+	w := shop(t)
+	w.materialize("sums", `FOR o IN orders RETURN {sum: o.sum}`)
+	const path = base + "/collection/sums/properties"
+	if warnings, ok := w.good(200, "PUT", path, w.good(200, "GET", path, "").String()).Get("warnings"); ok {
+		t.Errorf("unchanged properties: %s", warnings)
+	}
+	got := w.good(200, "PUT", path, `{"materialized":"FOR o IN orders RETURN {n: 1}","events":true}`)
+	wantMembers(t, got, map[string]string{"warnings": "events"})
+}
