@@ -109,7 +109,12 @@ func parseProducerFrame(text []byte) (s producerFrame) {
 		s.message.JSON = true
 	}
 	key, _ := frame.Get("key")
-	s.message.Key = key.Str()
+	s.message.Key = messageKey(key)
+	s.message.EventTime, _ = frameTime(frame, "eventTime") // a message with another date format is still published
+	var ok bool
+	if s.message.Due, ok = frameTime(frame, "due"); !ok {
+		s.err = api.Fail(api.BadParameter, "due is not a time: want Unix milliseconds or RFC 3339")
+	}
 	s.message.Properties, _ = frame.Get("properties")
 	return s
 }

@@ -137,10 +137,11 @@ func (q *request) keepStream() error {
 	if err != nil {
 		return err
 	}
-	if body, err := q.jsonOr(value.Object()); text == "" && (err != nil || body.Len() > 0) {
+	body, err := q.jsonOr(value.Object())
+	if text == "" && (err != nil || body.Len() > 0) {
 		return api.Fail(api.BadParameter, "a stream is not changed by a body: put retention and compact into the address, as in ?retention=7d")
 	}
-	var change api.StreamChange
+	change := api.StreamChange{Compact: object(body).flagOr("compact")} // the parameter takes precedence
 	if text != "" || q.hr.URL.Query().Has("retention") {
 		change.Retention = &retention
 	}
@@ -232,7 +233,7 @@ func publication(v value.Value) (m api.StreamMessage, err error) {
 				return m, api.Fail(api.BadParameter, "payload: want text in base64; put JSON into value")
 			}
 		case "key":
-			m.Key = f.Value.Str()
+			m.Key = messageKey(f.Value)
 		case "properties":
 			m.Properties = f.Value
 		case "eventTime", "due":
@@ -516,7 +517,10 @@ func (q *request) acknowledgeMessages() error {
 		text = strconv.FormatInt(n, 10)
 	}
 	delay, _ := body.Get("delay")
-	ms, _ := delay.Int64()
+	ms, ok := milliseconds(delay)
+	if failed, _ := body.Get("failed"); !ok && failed.Len() > 0 {
+		return api.Fail(api.BadParameter, "delay is %s, want a number of milliseconds", quote(delay.String()))
+	}
 	var list []api.Acknowledgement
 	for _, name := range []string{"ids", "failed", "released"} {
 		ids, _ := body.Get(name)
@@ -525,7 +529,7 @@ func (q *request) acknowledgeMessages() error {
 		}
 		for _, id := range ids.Items() {
 			list = append(list, api.Acknowledgement{ID: id.Str(), Failed: name == "failed", Released: name == "released",
-				Delay: time.Duration(min(max(ms, 0), 24*3600*1000)) * time.Millisecond})
+				Delay: time.Duration(min(ms, 24*3600*1000)) * time.Millisecond})
 		}
 	}
 	if err := api.ConsumersOf(q.server.service).Acknowledge(q.ctx, &q.call, q.path.at(1), q.path.at(3), text, list); err != nil {

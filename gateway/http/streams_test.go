@@ -376,3 +376,27 @@ func TestPublishConvertsOnlyText(t *testing.T) {
 		}
 	})
 }
+
+func TestLooselyTypedStreamInput(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		const mail = base + "/streams/s/subscriptions/mail"
+		w.good(202, "POST", base+"/streams/s", "")
+		w.good(200, "PUT", mail, `{"type":"shared","retryDelay":1}`)
+		w.good(202, "POST", base+"/streams/s/messages", `[{"value":1,"key":42}]`)
+		got := w.good(200, "POST", mail+"/pull?wait=1", "")
+		if !strings.Contains(got.String(), `"key":"42"`) {
+			t.Errorf("a numeric key: %s", got)
+		}
+		failed := `{"lease":"` + field(t, got, "lease").Str() + `","failed":["` + ids(t, field(t, got, "result"), "id")[0] + `"],"delay":`
+		w.good(200, "POST", mail+"/ack", failed+`"5000"}`)
+		if got := w.good(200, "POST", mail+"/pull?wait=3", ""); field(t, got, "result").Len() != 0 {
+			t.Errorf("during the delay: %s", got)
+		}
+		if got := w.good(200, "PUT", base+"/streams/s?retention=7d", `{"compact":true}`); !field(t, got, "result.compact").Bool() {
+			t.Errorf("compact in the body: %s", got)
+		}
+		w.bad(400, 10, "POST", mail+"/ack", failed+`"soon"}`)
+	})
+}

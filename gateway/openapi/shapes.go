@@ -66,7 +66,7 @@ var shapes = map[string]string{
 		ticket?: boolean, subject?: string, of?: string, fabric?: string, collection?: string, name?: string, address?: string, count?: integer, last?: string, expireAt: integer}`,
 	"Stream":      `{_key: string, topic: string, db: string, tenant: string, local: boolean, type: integer, retention: string, compact: boolean, placement?: Placement}`,
 	"Placement":   `{by?: string, here?: [string], shardBy?: string, shards?: integer}`,
-	"Publication": `{value?: any, payload?: string, key?: string, properties?: <string>, eventTime?: integer, due?: integer}`,
+	"Publication": `{value?: any, payload?: string, key?: string | number, properties?: <string>, eventTime?: integer, due?: integer}`,
 	"Message":     `{id: string, publishedAt: string, value?: any, payload?: string, key?: string, properties?: <string>, eventTime?: integer, due?: integer, failed?: integer}`,
 	"Subscription": `{name: string, type: string, ackTimeout: integer, retryDelay: integer, attempts: integer, deadLetter?: string, private?: boolean, worker?: boolean, consumers: integer, backlog: integer,
 		skipped: integer, scope: string, slices?: [{name: string, home: string, backlog: integer, waits?: string}]}`,
