@@ -54,7 +54,7 @@ func TestFlagsAgreeWithPaths(t *testing.T) {
 		for flag, agrees := range map[string]bool{
 			"Audit":        !changes || !privileged || o.Audit == operation.AuditAlways,
 			"Publishes":    o.Publishes == (o.Tag == "streams" && o.Right == operation.Write),
-			"Removes":      o.Removes == (o.Class == operation.Writes && o.Method == "DELETE" || o.ID == "eraseSubject"),
+			"Removes":      o.Removes == (o.Class == operation.Writes && o.Method == "DELETE" || o.ID == "eraseSubject" || o.ID == "acknowledgeMessages"),
 			"Unmetered":    o.Unmetered == (o.Alone && o.Class != operation.Streams),
 			"WritesSystem": o.WritesSystem == (changes && system && !o.Data && o.ID != "validateKey"),
 		} {
