@@ -148,7 +148,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if event != "" {
+			if cmd.Flags().Changed("try") {
 				return a.tryFunction(cmd.Context(), c, f, event)
 			}
 			deployed, err := a.deployFunction(cmd.Context(), c, f, o.dropBacklog)

@@ -18,3 +18,12 @@ func TestFunctionCallKeepsLargeIntegers(t *testing.T) {
 		runWith(t, "", []string{"SELVEDGE_URL=" + s.URL}, "fn", "call", "f", "--output", form).wantOut(t, want)
 	}
 }
+
+func TestEmptyTryDoesNotDeploy(t *testing.T) {
+	t.Parallel()
+	for kind, file := range map[string]string{"fn": write(t, "f.js", "export default () => 1"), "pipeline": write(t, "p.sql", "")} {
+		if r := newFakeLocation(t).command(t, kind, "deploy", file, "--try", ""); r.code != exitUsage {
+			t.Errorf("%s: %+v", kind, r)
+		}
+	}
+}

@@ -79,7 +79,7 @@ func (a *app) pipelineDeployCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if messages != "" {
+			if cmd.Flags().Changed("try") {
 				return a.tryPipeline(cmd.Context(), c, name, string(text), messages)
 			}
 			p, err := a.deployPipeline(cmd.Context(), c, &confirm, name, string(text), locations)

@@ -13,6 +13,9 @@ import (
 
 // tryFunction prints what a function does with an event, and deploys nothing.
 func (a *app) tryFunction(ctx context.Context, c *client.Client, f client.Deployment, event string) error {
+	if event == "" {
+		return usagef("--try is empty: give an event in JSON, such as {}")
+	}
 	if !json.Valid([]byte(event)) {
 		return usagef("the event of --try is not JSON: %s", short(event, 60))
 	}
@@ -48,6 +51,9 @@ func rawTexts(list []json.RawMessage) [][]byte {
 
 // tryPipeline prints a program's output for a message or an array of messages, and deploys nothing.
 func (a *app) tryPipeline(ctx context.Context, c *client.Client, name, text, input string) error {
+	if input == "" {
+		return usagef("--try is empty: give a message in JSON, or an array of messages")
+	}
 	messages := []json.RawMessage{json.RawMessage(input)}
 	if !json.Valid(messages[0]) {
 		return usagef("the message of --try is not JSON: %s", short(input, 60))
