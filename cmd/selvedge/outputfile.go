@@ -25,6 +25,8 @@ func (a *app) createOutput(name string) (*outputFile, error) {
 	if info, statErr := os.Stat(name); statErr == nil && !info.Mode().IsRegular() { // a rename would replace the pipe or the device
 		o.name = ""
 		o.file, err = os.OpenFile(name, os.O_WRONLY, 0)
+	} else if statErr == nil {
+		o.file, err = createWithMode(name+".unfinished", info.Mode().Perm())
 	} else {
 		o.file, err = os.Create(name + ".unfinished")
 	}
@@ -33,6 +35,16 @@ func (a *app) createOutput(name string) (*outputFile, error) {
 	}
 	o.Writer = bufio.NewWriterSize(o.file, 64<<10)
 	return o, nil
+}
+
+// createWithMode creates a file whose permissions are never wider than mode.
+func createWithMode(name string, mode os.FileMode) (*os.File, error) {
+	_ = os.Remove(name) // a leftover would keep its own permissions; if it stays, OpenFile fails
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err == nil {
+		_ = file.Chmod(mode) // restores what the umask removed; some file systems do not support it
+	}
+	return file, err
 }
 
 // finish syncs the content, so that a crash cannot leave a partial file under the final name.
