@@ -30,7 +30,7 @@ func (s Stream) ConsumeOnce(ctx context.Context, subscription string, handle fun
 	})
 }
 
-// commit commits the operations of several messages in one transaction. If that is refused,
+// commit commits the operations of several messages in one transaction. If that is refused or cannot be encoded,
 // it bisects the list to find the messages that fail.
 func (s Stream) commit(ctx context.Context, subscription, lease string, all []pendingAck, o *outcomes) {
 	ack := Operation{Op: "ack", Stream: s.Name, Subscription: subscription, Lease: lease}
@@ -49,11 +49,15 @@ func (s Stream) commit(ctx context.Context, subscription, lease string, all []pe
 		return
 	}
 	_, err := s.client.Atomic(ctx, append(operations, ack), WriteOptions{})
+	if err == nil {
+		return
+	}
+	_, encodeErr := encodeBody(operations)
 	var refused *Error
-	switch {
-	case !errors.As(err, &refused) || refused.ErrorNum == numMessageNotHeld:
+	switch isRefusal := errors.As(err, &refused); {
+	case !isRefusal && encodeErr == nil, NumOf(err) == numMessageNotHeld:
 		// The transaction is committed, or the messages are delivered again.
-	case refused.Undecided() || len(list) == 1:
+	case isRefusal && refused.Undecided() || len(list) == 1:
 		for i := range list {
 			o.fail(&list[i].message)
 		}

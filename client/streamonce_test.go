@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -185,5 +186,37 @@ func TestConsumeGivesBack(t *testing.T) {
 	want := []string{`{"failed":[],"ids":["a","b"],"lease":"7","released":["c"]}`, `{"failed":[],"ids":["a"],"lease":"7","released":["b","c"]}`}
 	if !errors.Is(err, context.Canceled) || !slices.Equal(answers, want) {
 		t.Errorf("ended with %v after %q", err, answers)
+	}
+}
+
+func TestConsumeOnceFailsUnencodableMessageAlone(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var done, failed []string
+	c, _ := serve(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
+		var asked struct {
+			Failed     []string
+			Operations []Operation
+		}
+		_ = json.NewDecoder(r.Body).Decode(&asked)
+		failed = append(failed, asked.Failed...)
+		for _, o := range asked.Operations {
+			done = append(done, o.IDs...)
+		}
+		answer(w, 200, `{"lease":"7","result":[{"id":"a"},{"id":"b"},{"id":"c"}]}`)
+	})
+	err := c.Stream("s").ConsumeOnce(ctx, "work", func(m StreamMessage) ([]Operation, error) {
+		document := map[string]any{}
+		switch m.ID {
+		case "b":
+			document["n"] = math.NaN()
+		case "c":
+			cancel()
+		}
+		return []Operation{{Op: "insert", Collection: "c", Document: document}}, nil
+	})
+	if !slices.Equal(done, []string{"a", "c"}) || !slices.Equal(failed, []string{"b"}) {
+		t.Errorf("done %q, failed %q, ended with %v", done, failed, err)
 	}
 }
