@@ -26,7 +26,7 @@ type events struct {
 	silence    time.Duration // the idle timeout; 0 means defaultIdleTimeout
 	failed     int           // attempts since the last message
 	failovers  int           // failovers since the last message
-	failedOver bool          // the last attempt caused a failover
+	failedOver bool          // the last attempt caused a failover to a location not yet tried
 	down       bool          // Config.Outage was notified, and no connection has succeeded since
 
 	body   io.ReadCloser // nil while not connected
@@ -57,7 +57,7 @@ func (e *events) retry(ctx context.Context, try func() error) error {
 		if errors.As(err, &broken) {
 			return err
 		}
-		if e.failedOver && e.failovers < len(e.client.locations.list)-1 {
+		if e.failedOver {
 			e.failedOver = false
 			e.failovers++
 			continue
@@ -98,11 +98,10 @@ func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 	// The connection keeps the context's values, such as a trace, but not its cancellation.
 	connCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, cancel)
-	response, err := e.client.once(connCtx, k, body)
+	response, err := e.request(connCtx, k, body)
 	stop()
 	if err != nil {
 		cancel()
-		e.failedOver = e.client.failed(k, err)
 		return nil, documented(err)
 	}
 	e.report(nil)
@@ -115,6 +114,34 @@ func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 	}
 	go watch(connCtx, e.client.machine.Clock, idleTimeout, e.alive, cancel)
 	return response.Header, nil
+}
+
+// request makes one attempt to connect. A client from InRegion connects to a member of its region, and reloads the routing
+// table once if that location does not store the region.
+func (e *events) request(ctx context.Context, k *call, body []byte) (*http.Response, error) {
+	c := e.client
+	route := routedCall{k, c}
+	connect := func(table *regionTable) (*http.Response, error) {
+		member := route.memberOf(table, c.region)
+		response, err := member.once(ctx, k, body)
+		e.failedOver = err != nil && member.failed(k, err) && e.failovers < len(member.locations.list)-1
+		return response, err
+	}
+	if c.region == "" || route.pinned() {
+		return connect(nil)
+	}
+	table, err := c.regions.table(ctx, c)
+	if status := StatusOf(err); err != nil && status != http.StatusForbidden && status != http.StatusNotFound { // the client's own location may serve it without a table
+		return nil, err
+	}
+	response, err := connect(table)
+	if StatusOf(err) != http.StatusMisdirectedRequest {
+		return response, err
+	}
+	if table, err = c.regions.load(ctx, c); err != nil {
+		return nil, err
+	}
+	return connect(table)
 }
 
 // read waits for the next event. ctx cancels the connection only while read runs.

@@ -73,3 +73,33 @@ func TestCallsReachAMember(t *testing.T) {
 		}
 	}
 }
+
+func TestFeedsAndLiveQueriesReachAMember(t *testing.T) {
+	t.Parallel()
+	member, _ := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "data: {\"result\":[1]}\n\n") })
+	for staleTables := range int32(2) {
+		var loads, refusals atomic.Int32
+		c, _ := serve(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "/regions") {
+				fmt.Fprintf(w, `{"result":[{"name":"eu","outside":"refuse","member":%t,"urls":[%q]}]}`, loads.Add(1) <= staleTables, member.URL())
+				return
+			}
+			refusals.Add(1)
+			answer(w, 421, `{"error":true,"errorNum":30153,"errorCode":"outside-region"}`)
+		})
+		feed, live := c.InRegion("eu").Changes(FeedConfig{}), c.InRegion("eu").Live(Query{}, 0)
+		if err := feed.Open(t.Context()); err != nil {
+			t.Errorf("feed: %v", err)
+		}
+		if rows, err := live.Next(t.Context()); err != nil || len(rows) != 1 {
+			t.Errorf("live query: %s, %v", rows, err)
+		}
+		_, _ = feed.Close(), live.Close()
+		if n := refusals.Load(); n != staleTables {
+			t.Errorf("the outsider got %d requests, want %d", n, staleTables)
+		}
+		if err := c.InRegion("unlisted").Changes(FeedConfig{}).Open(t.Context()); StatusOf(err) != 421 {
+			t.Errorf("a region without a route: %v", err)
+		}
+	}
+}
