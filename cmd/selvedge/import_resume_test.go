@@ -237,3 +237,13 @@ func TestResumeComparesIntegersExactly(t *testing.T) {
 		}
 	}
 }
+
+func TestImportBisectsRowsOfOneLine(t *testing.T) {
+	t.Parallel()
+	f := newFakeLocation(t)
+	file := write(t, "a.json", `[{"n":1},{"n":2},{"n":"poison"},{"n":4},{"n":5},{"n":"poison"},{"n":7},{"n":8}]`)
+	r := f.command(t, "import", file, "--to", "c", "--on-error", "skip")
+	if n := len(f.documents("c")); n != 6 {
+		t.Errorf("%d documents, want 6: %+v", n, r)
+	}
+}

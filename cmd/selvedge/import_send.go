@@ -14,24 +14,29 @@ import (
 )
 
 // send imports rows and returns those that the server refused. If a row's content makes the
-// whole call fail, it bisects the call to isolate that row.
-func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow) ([]indexedRow, error) {
+// whole call fail, it bisects the call to isolate that row. keySuffix distinguishes the Idempotency-Keys of parts that
+// begin within the same line. It is empty for other parts, which keep the keys that earlier releases sent.
+func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, keySuffix string) ([]indexedRow, error) {
 	if len(rows) == 0 {
 		return nil, nil
 	}
 	items, err := r.client.InsertMany(ctx, r.o.to, jsonArray(rows), client.WriteOptions{
-		Overwrite: r.o.overwrite, IdempotencyKey: fmt.Sprintf("%s-%d-%d-%d-%t", r.state.callPrefix(), first, rows[0].Line, len(rows), r.o.overwrite)})
+		Overwrite: r.o.overwrite, IdempotencyKey: fmt.Sprintf("%s-%d-%d-%d-%t", r.state.callPrefix(), first, rows[0].Line, len(rows), r.o.overwrite) + keySuffix})
 	if refusal := refusalOfContent(err); refusal != nil {
 		if len(rows) == 1 {
 			rows[0].Err = refusal
 			return rows, nil
 		}
 		half := len(rows) / 2
-		left, err := r.send(ctx, first, rows[:half])
+		left, err := r.send(ctx, first, rows[:half], keySuffix)
 		if err != nil {
 			return nil, err
 		}
-		right, err := r.send(ctx, first, rows[half:])
+		rightSuffix := ""
+		if rows[half].Line == rows[half-1].Line {
+			rightSuffix = fmt.Sprintf("-%d", rows[half].index)
+		}
+		right, err := r.send(ctx, first, rows[half:], rightSuffix)
 		return append(left, right...), err
 	}
 	if err != nil {
