@@ -14,13 +14,13 @@ import (
 // emptyHash is the hash of no rows.
 const emptyHash = 1
 
-// extendHash adds the hashes of rows to the running hash. It returns 0, which importState.Seen takes as unknown, if any step yields 0.
+// extendHash adds the hashes of rows to the running hash. A hash of 0 means unknown in importState.Seen, and stays 0.
 func extendHash(hash uint64, sums ...uint64) uint64 {
 	for _, sum := range sums {
-		hash = (bits.RotateLeft64(hash, 5) ^ sum) * 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 		if hash == 0 {
 			return 0
 		}
+		hash = (bits.RotateLeft64(hash, 5) ^ sum) * 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 	}
 	return hash
 }

@@ -94,3 +94,10 @@ func TestImportSaysThatNothingIsToResume(t *testing.T) {
 	file := write(t, "r.csv", "id,n\n1,5\n")
 	newFakeLocation(t).command(t, "import", file, "--to", "c", "--resume").want(t, exitDone, "there is nothing to resume", "imported 1")
 }
+
+func TestUnknownHashStaysUnknown(t *testing.T) {
+	t.Parallel()
+	if hash := extendHash(0, 7, 8); hash != 0 {
+		t.Errorf("got %d, which the next resume would compare with the hash of all rows", hash)
+	}
+}
