@@ -56,6 +56,9 @@ func (a *app) exportCommand() *cobra.Command {
 			if err := o.check(); err != nil {
 				return err
 			}
+			if o.csv.Null != "" && o.format != rowfile.CSV {
+				fmt.Fprintf(a.err, "warning: --null has no effect on %s: remove it, or give --format csv\n", o.format)
+			}
 			c, err := a.connect(false)
 			if err != nil {
 				return err
@@ -73,7 +76,7 @@ func (a *app) exportCommand() *cobra.Command {
 	f.StringVar(&o.out, "out", "-", "file to write, - for the standard output")
 	f.StringVar(&o.format, "format", "", "jsonl, json, csv or parquet (default: by the file's extension, otherwise jsonl)")
 	f.StringSliceVar(&o.csv.Columns, "columns", nil, "members to write to CSV, in this order (default: all)")
-	f.StringVar(&o.delimiter, "delimiter", "", "character between CSV fields, or tab (default: a comma, or a tab for .tsv)")
+	f.StringVar(&o.delimiter, "delimiter", "", "character between CSV fields, or tab (default: a comma, or a tab for .tsv without --format)")
 	f.StringVar(&o.csv.Null, "null", "", "text for null in CSV")
 	f.BoolVar(&o.csv.EscapeFormulas, "escape-formulas", false, escapeFormulasUsage)
 	f.BoolVar(&o.withDefinition, "with-definition", false, "write the definition of the collection to FILE.definition.json")

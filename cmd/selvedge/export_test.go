@@ -154,3 +154,10 @@ func TestBrokenExportLeavesNoFile(t *testing.T) {
 		}
 	}
 }
+
+func TestExportWarnsOfUnusedNull(t *testing.T) {
+	t.Parallel()
+	f := newFakeLocation(t)
+	f.collections["c"] = map[string]json.RawMessage{}
+	f.command(t, "export", "c", "--null", "NA").want(t, exitDone, "--null has no effect on jsonl")
+}
