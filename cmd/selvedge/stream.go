@@ -1,10 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -187,16 +187,14 @@ func (a *app) streamDropCommand() *cobra.Command {
 	}))
 }
 
-// linesPerTransaction is the number of input lines that are published together.
-const linesPerTransaction = 1000
-
 func (a *app) streamPublishCommand() *cobra.Command {
 	var key string
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "publish STREAM [MESSAGE...]",
 		Short: "Publish messages to a stream",
 		Long: "Publish messages to a stream. Without a message, each line of the standard input is one. A message that is JSON is kept as\n" +
-			"JSON, any other as text.",
+			"JSON, any other as text. Lines are sent in batches of up to 1,000, and a batch waits 200 ms for more lines.\n" +
+			"An interrupt publishes the complete lines that were read, and then ends the command.",
 		Example: "  selvedge stream publish arrivals '{\"sum\":7}'\n  selvedge stream publish arrivals --key kim first second",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -205,7 +203,7 @@ func (a *app) streamPublishCommand() *cobra.Command {
 				return err
 			}
 			s, n := c.Stream(args[0]), 0
-			publish := func(lines []string) error {
+			publish := func(ctx context.Context, lines []string) error {
 				list := make([]client.StreamMessage, len(lines))
 				for i, line := range lines {
 					if list[i].Key = key; json.Valid([]byte(line)) {
@@ -220,7 +218,7 @@ func (a *app) streamPublishCommand() *cobra.Command {
 				if len(list) == 0 {
 					return nil
 				}
-				_, err := s.Publish(cmd.Context(), list...)
+				_, err := s.Publish(ctx, list...)
 				if err != nil {
 					return fmt.Errorf("stream %s, after %d messages: %w", s.Name, n, err)
 				}
@@ -228,9 +226,12 @@ func (a *app) streamPublishCommand() *cobra.Command {
 				return nil
 			}
 			if len(args) > 1 {
-				err = publish(args[1:])
+				err = publish(cmd.Context(), args[1:])
 			} else {
-				err = eachLineBatch(cmd.InOrStdin(), publish)
+				err = eachLineBatch(cmd.Context(), cmd.InOrStdin(), publish)
+			}
+			if errors.Is(err, errInterrupted) {
+				return fmt.Errorf("stream %s, after %d messages: %w", s.Name, n, err)
 			}
 			if err != nil {
 				return err
@@ -240,28 +241,6 @@ func (a *app) streamPublishCommand() *cobra.Command {
 	})
 	c.Flags().StringVar(&key, "key", "", "key of the messages; those of a key stay in order")
 	return c
-}
-
-// eachLineBatch passes the lines of an input to handle, in batches.
-func eachLineBatch(from io.Reader, handle func([]string) error) error {
-	lines := bufio.NewScanner(textinput.NewReader(from))
-	lines.Buffer(nil, 4<<20)
-	var batch []string
-	for lines.Scan() {
-		if lines.Text() == "" {
-			continue
-		}
-		if batch = append(batch, lines.Text()); len(batch) == linesPerTransaction {
-			if err := handle(batch); err != nil {
-				return err
-			}
-			batch = batch[:0]
-		}
-	}
-	if err := lines.Err(); err != nil {
-		return fmt.Errorf("standard input: %w", err)
-	}
-	return handle(batch)
 }
 
 func (a *app) streamReadCommand() *cobra.Command {
