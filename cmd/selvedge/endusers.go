@@ -75,8 +75,8 @@ func (e endUserCommand) set(args []string) error {
 	if err := decoder.Decode(&issuer); err != nil {
 		return usagef("%s is not the definition of an issuer: %v", args[1], err)
 	}
-	if decoder.More() {
-		return usagef("%s has more than one JSON value", args[1])
+	if rest := bytes.TrimLeft(text[decoder.InputOffset():], "}] \t\r\n"); len(rest) > 0 { // surplus brackets alone lose no setting
+		return usagef("%s has text after its JSON object, %q: give one object, and check its braces", args[1], short(string(rest), 60))
 	}
 	issuer.Name = args[0]
 	if err := e.users.SetIssuer(e.cmd.Context(), issuer); err != nil {
