@@ -87,6 +87,9 @@ func (a *app) tenantCreateCommand() *cobra.Command {
 				return err
 			}
 			if t.Name = args[0]; strings.Contains(t.Name, "@") {
+				if t.Email != "" && !strings.EqualFold(t.Email, t.Name) {
+					return usagef("%s and --email %s are two addresses for the user root: remove --email, or give a tenant name without @", t.Name, t.Email)
+				}
 				t.Name, t.Email = "", cmp.Or(t.Email, t.Name)
 			}
 			password, err := a.newPassword("password of the user root of " + args[0])
