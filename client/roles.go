@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -155,6 +156,9 @@ type Ticket struct {
 
 // Ticket issues a ticket for the fabric, for browsers and devices that should not have an API key.
 func (c *Client) Ticket(ctx context.Context, r TicketRequest) (Ticket, error) {
+	if r.Life < 0 {
+		return Ticket{}, fmt.Errorf("the lifetime %s is negative: give one from 1s to 24h", r.Life)
+	}
 	body := map[string]any{}
 	if r.Roles != nil {
 		body["roles"] = r.Roles

@@ -26,3 +26,8 @@ func TestRepeatedMembershipMustAgree(t *testing.T) {
 		t.Errorf("two definitions give %v, want a refusal", err)
 	}
 }
+
+func TestTicketRefusesNegativeLife(t *testing.T) {
+	t.Parallel()
+	newFakeLocation(t).command(t, "ticket", "--life=-1h").want(t, exitFailed, "-1h0m0s is negative")
+}
