@@ -166,7 +166,7 @@ func (a *app) awaitActive(ctx context.Context, c *client.Client, coll client.Col
 		if i < 0 {
 			return coll, nil
 		}
-		if p := &coll.Promises[i]; p.BrokenBy != nil {
+		if p := &coll.Promises[i]; isBroken(p) {
 			return coll, advise(fmt.Errorf("%s is %s", p.Name, promiseState(p)), "correct or remove these documents, and it becomes active")
 		} else if time.Now().After(end) {
 			return coll, advise(fmt.Errorf("%s is declared, and still pending after %s", p.Name, wait), "it becomes active by itself; selvedge status shows whether a location is behind")

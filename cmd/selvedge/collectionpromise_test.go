@@ -44,3 +44,13 @@ func TestPromiseCommandsKeepTheOtherPromises(t *testing.T) {
 	run("add users").want(t, exitUsage, "name a promise")
 	run("list users").want(t, exitDone, "unique(a,b)", "active")
 }
+
+func TestPromiseBrokenInARegion(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"name":"users","promises":[{"name":"unique(a)","state":"pending","regions":{"pending":["eu","us"],"broken":["eu"]}}]}`)
+	}))
+	defer server.Close()
+	runWith(t, "", nil, "collection", "promise", "add", "users", "--unique", "a", "--wait", "1ms", "--url", server.URL).
+		want(t, exitFailed, "documents in eu break it", "correct or remove")
+}

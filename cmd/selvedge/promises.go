@@ -65,5 +65,13 @@ func promiseState(p *client.Promise) string {
 	if p.BrokenBy != nil {
 		return fmt.Sprintf("pending: %d documents break it, such as %s", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))
 	}
+	if isBroken(p) {
+		return fmt.Sprintf("pending: documents in %s break it", strings.Join(p.Regions.Broken, ", "))
+	}
 	return p.State
+}
+
+// isBroken reports whether existing documents keep a promise pending.
+func isBroken(p *client.Promise) bool {
+	return p.BrokenBy != nil || p.Regions != nil && len(p.Regions.Broken) > 0
 }
