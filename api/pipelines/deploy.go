@@ -64,7 +64,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, err
 	}
-	if err := plan.Program.CheckNew(); err != nil && (previous == nil || previous.Text != r.Text) { // a stored program can still be stopped
+	if err := plan.Program.CheckDeploy(); err != nil && (previous == nil || previous.Text != r.Text) { // a stored program can still be stopped
 		return Info{}, api.Fail(api.PipelineInvalid, "%v", err)
 	}
 	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}

@@ -38,7 +38,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	}
 	plan, err := pipelinerunner.Compile(text)
 	if err == nil {
-		err = plan.Program.CheckNew()
+		err = plan.Program.CheckDeploy()
 	}
 	if err != nil {
 		return Trial{}, api.Fail(api.PipelineInvalid, "%v", err)

@@ -22,7 +22,7 @@ func (p *Program) Ask(src string) (query string, table *Stream, err error) {
 		return "", nil, scanErr
 	}
 	program := *p // checking writes to it
-	program.src, program.warnings = src, nil
+	program.src, program.warnings, program.mistake = src, nil, nil
 	c := newChecker(&program)
 	reader := &parser{src: src, tokens: tokens, fractions: c.fractions}
 	reader.next()
@@ -35,6 +35,9 @@ func (p *Program) Ask(src string) (query string, table *Stream, err error) {
 	}
 	if c.err != nil {
 		return "", nil, c.err
+	}
+	if c.mistake != nil {
+		return "", nil, c.mistake
 	}
 	return query, table, nil
 }
@@ -74,6 +77,12 @@ func (p *parser) adHocQuery() *adHocQuery {
 		default:
 			p.unexpected("SELECT, FROM, WHERE, ORDER BY, LIMIT or OFFSET; other questions are queries in C8QL")
 		}
+	}
+	for p.isSign(";") {
+		p.next()
+	}
+	if p.current.kind != endOfText {
+		p.fail(p.current.at, "unexpected "+p.current.String()+" after ;", "send one query, with ; only at its end")
 	}
 	if p.err == nil && (q.from.text == "" || !q.all && q.columns == nil) {
 		p.fail(q.at, "the query has no SELECT or no FROM", "write SELECT * FROM table LIMIT 10")

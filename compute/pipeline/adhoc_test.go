@@ -23,6 +23,9 @@ func TestQuestionsAreQueries(t *testing.T) {
 		"SELECT n + 1 AS m FROM t[n > 1] WHERE k == 'a\"' ORDER BY n DESC, k OFFSET 3;": `FOR d IN @@table FILTER d.n > 1 && d.n != null && d.k == "a\"" SORT d.n DESC, d.k LIMIT 3, 10000 RETURN [d.n != null ? d.n + 1 : null]`,
 		"SELECT k FROM t LIMIT 20000":                          "LIMIT 0, 10000 ",
 		"SELECT k FROM t[n > currentTimeMillis() - 60 * 1000]": "FILTER d.n > ", // an index can serve it
+		"SELECT * FROM t; WHERE n > 1":                         "unexpected 'WHERE'",
+		"SELECT k FROM t;;":                                    "RETURN [d.k]",
+		"SELECT convert(n, 'text') AS v FROM t":                "write 'string'",
 		"SELECT x FROM t":                                      "t has no field x",
 		"SELECT k FROM s":                                      "s is not a table",
 		"SELECT count() AS n FROM t":                           "has no totals",

@@ -125,6 +125,7 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 	}
 	const retentionOption = "purge.retentionperiod."
 	purges := true
+	var unclear *name // a purge.enable that is no word for false
 	for p.expect("("); p.err == nil && !p.accept(")"); p.accept(",") {
 		written := p.dotted()
 		p.expect("=")
@@ -139,11 +140,17 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 			}
 		case option == "purge.enable" && text != "true":
 			purges = false
+			if meant := castToBool(nil, []value.Value{value.String(text)}); meant.String() != "false" {
+				unclear = &written
+			}
 		case strings.HasPrefix(option, "purge."):
 			c.ignore(written.text, "the periods of a unit expire if it has a purge.retentionPeriod")
 		default:
 			p.fail(written.at, a.text+" cannot have this "+written.text, "write store.type = 'database', store.replication.type = 'global'")
 		}
+	}
+	if unclear != nil {
+		c.reportMistake(unclear.at, len(a.retention) > 0, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
 	}
 	if !purges {
 		clear(a.retention)

@@ -72,7 +72,8 @@ const defaultLateness = 1000
 type checker struct {
 	*Program
 	statements        []*statement
-	explicitPlacement bool // the program declares its placement
+	fieldless         []*Stream // declarations whose streams are inferred from their AS SELECT instead
+	explicitPlacement bool      // the program declares its placement
 	err               *parse.Error
 
 	imported     bool                    // it was written for the reference system: it has @App:qlVersion or is classic
@@ -179,6 +180,7 @@ func (c *checker) check() {
 	}
 	if c.err == nil {
 		c.connect()
+		c.checkDroppedOptions()
 		c.checkTopicSources()
 	}
 	if c.LocalState && c.Placement != ByOrigin && c.Placement != Everywhere {

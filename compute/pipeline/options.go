@@ -50,11 +50,23 @@ func (c *checker) option(s *Stream, option, text string) (hint string) {
 		if !strings.EqualFold(text, "earliest") && !strings.EqualFold(text, "latest") {
 			return "it is 'Earliest' or 'Latest'"
 		}
-		c.Earliest = strings.EqualFold(text, "earliest")
+		c.Earliest, s.initialPosition = strings.EqualFold(text, "earliest"), strings.ToLower(text)
 	default:
 		return c.otherOption(s, option, text)
 	}
 	return ""
+}
+
+// StartsEarliest reports whether a new pipeline reads the messages that an input stream already has. An input without
+// subscription.initial.position follows the last such option in the program.
+func (p *Program) StartsEarliest(input string) bool {
+	earliest := p.Earliest
+	for _, s := range p.Streams {
+		if s.Input && s.Target == input && s.initialPosition != "" {
+			earliest = s.initialPosition == "earliest"
+		}
+	}
+	return earliest
 }
 
 // The reference system has other names for some options and types.

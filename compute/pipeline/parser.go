@@ -94,6 +94,7 @@ type windowCall struct {
 	name
 	args      []argument
 	unique    ast.Expr // the key of a unique window; nil for other windows
+	takenKey  ast.Expr // the key of a session, once a query has moved it from args to its groups
 	unbounded bool     // it counts rows, without a limit
 }
 
@@ -179,13 +180,16 @@ var reserved = map[string]bool{"SELECT": true, "FROM": true, "WHERE": true, "GRO
 // program reads the whole text.
 func (p *parser) program(c *checker) {
 	p.next()
-	for n := 0; p.current.kind != endOfText; n++ {
+	for n, statements := 0, 0; p.current.kind != endOfText; n++ {
 		if p.accept(";") {
 			continue
 		}
 		if n == maxStatements {
 			p.fail(p.current.at, fmt.Sprintf("the program has more than %d statements", maxStatements), "divide it into several pipelines")
 			return
+		}
+		if statements++; statements > maxStatements { // an empty statement skipped the check above, and such a program may be stored
+			c.warn(fmt.Sprintf("the program has more than %d statements: divide it into several pipelines", maxStatements))
 		}
 		switch {
 		case p.isSign("@"):
@@ -265,6 +269,7 @@ func (p *parser) create(c *checker) {
 	if p.acceptKeyword("AS") { // CREATE STREAM results AS SELECT ...
 		c.statements = append(c.statements, p.insert(&statement{at: p.current.at, into: n}))
 		if len(s.Fields) == 0 && s.form == formStream && !s.stored {
+			c.fieldless = append(c.fieldless, s)
 			return // the stream takes its fields from the query
 		}
 	}

@@ -13,7 +13,7 @@ type Program struct {
 	Name, Description string // empty if the program declares none
 	Placement         Placement
 	Lateness          int64  // how late events may arrive, in milliseconds
-	Earliest          bool   // it starts with the messages that its streams already have
+	Earliest          bool   // the last subscription.initial.position is Earliest; see StartsEarliest
 	Late              string // the stream that gets late events; empty when they are dropped
 	Streams           []*Stream
 	Queries           []*Query // in the order in which rows pass them
@@ -29,6 +29,7 @@ type Program struct {
 	extended         bool     // it has syntax that versions without state tables refuse
 	warnings         []string // found while checking
 	ignoredClause    error    // see CheckNew
+	mistake          error    // see CheckDeploy
 }
 
 // NeverIdle is the Idle of a program whose inputs hold back the watermark until their next event.
@@ -117,6 +118,7 @@ type Stream struct {
 	lookupFields     []string    // the fields by which queries look up documents of the table; an empty one for all documents
 	keyName          string      // the name of the field Key, as it was written
 	timeName         string      // the name of the field Time, as it was written
+	initialPosition  string      // "earliest" or "latest"; empty without the option
 	topicName        string      // the name in the option topic.field
 	topicFilter      []string    // the levels of the option topic; nil for the whole stream
 	window           *windowCall // of CREATE WINDOW

@@ -235,6 +235,9 @@ func (r *resolver) call(e *ast.Call, args []ast.Expr) ast.Expr {
 	if f == nil || r.err != nil {
 		return e
 	}
+	if f.Definition == convertDefinition {
+		r.checkConversion(e.Pos.Offset, args[1])
+	}
 	switch {
 	case f.Family == "time":
 		r.checkTimeArguments(f, args)

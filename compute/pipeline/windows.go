@@ -46,6 +46,7 @@ func (r *resolver) window(s *statement) {
 		return
 	}
 	form := &windows[i]
+	r.checkSessionKey(s)
 	s.windowKey(form.Kind)
 	w, call := &Window{Kind: form.Kind}, *s.window
 	if call.unique != nil {
@@ -165,7 +166,7 @@ func (s *statement) windowKey(kind WindowKind) {
 	l, isLiteral := second.(*ast.Literal)
 	switch {
 	case kind == Session && second != nil && !isLiteral:
-		s.groups = append(s.groups, second)
+		s.groups, s.window.takenKey = append(s.groups, second), second
 	case kind != Tumbling || !isLiteral || l.Value.String() != "0":
 		return
 	}

@@ -133,7 +133,7 @@ func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
 // StartFrom returns where a new pipeline starts to read an input, in the form that stream.Seek takes. What the stream of a connector
 // already holds was meant for an earlier pipeline.
 func StartFrom(plan *flow.Plan, input string) string {
-	if plan.Program.Earliest && !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == input && s.Connector != nil }) {
+	if plan.Program.StartsEarliest(input) && !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == input && s.Connector != nil }) {
 		return stream.FromEarliest
 	}
 	return stream.FromLatest
