@@ -56,11 +56,15 @@ var methods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.Met
 // Stored is the inverse of Request.Value.
 func Stored(v value.Value) (Request, error) {
 	address, _ := v.Get("url")
-	return Read(address.Str(), v.Without("url"))
+	return readRequest(address.Str(), v.Without("url"), maxHeaders+1) // Read may have added Content-Type
 }
 
 // Read builds a request from a URL and options: method, headers, body (a string, or any JSON), reply and sign.
 func Read(address string, options value.Value) (Request, error) {
+	return readRequest(address, options, maxHeaders)
+}
+
+func readRequest(address string, options value.Value, headerLimit int) (Request, error) {
 	r := Request{URL: address, Method: http.MethodGet}
 	typed := false
 	for _, o := range options.Members() {
@@ -71,7 +75,7 @@ func Read(address string, options value.Value) (Request, error) {
 			fits = slices.Contains(methods, r.Method)
 		case "headers":
 			r.Headers = o.Value.Members()
-			fits = o.Value.Kind() == value.KindObject && len(r.Headers) <= maxHeaders && !slices.ContainsFunc(r.Headers, badHeader)
+			fits = o.Value.Kind() == value.KindObject && len(r.Headers) <= headerLimit && !slices.ContainsFunc(r.Headers, badHeader)
 			typed = slices.ContainsFunc(r.Headers, func(h value.Member) bool { return strings.EqualFold(h.Name, "Content-Type") })
 		case "body":
 			if r.Body = []byte(o.Value.Str()); !fits {

@@ -126,3 +126,18 @@ func TestSend(t *testing.T) {
 		t.Errorf("a server of this machine was asked: %v", err)
 	}
 }
+
+func TestStoredRequestHasRoomForContentType(t *testing.T) {
+	t.Parallel()
+	headers := value.Object()
+	for n := range 50 {
+		headers = headers.With(strings.Repeat("x", n+1), value.String("v"))
+	}
+	r, err := requests.Read("https://a.example/x", options(t, `{"body":{}}`).With("headers", headers))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored, err := requests.Stored(r.Value()); err != nil || len(stored.Headers) != 51 {
+		t.Errorf("%d headers, %v", len(stored.Headers), err)
+	}
+}
