@@ -58,7 +58,11 @@ func readObject(v value.Value) (r Public, problem string) {
 			}
 			r.Status = int(status)
 		case "headers":
-			for _, h := range m.Value.Members() {
+			headers, ok := headersOf(m.Value)
+			if !ok {
+				return r, "has a malformed list of headers: want an object, or [name, value] pairs of texts"
+			}
+			for _, h := range headers {
 				if problem := r.addHeader(h, false); problem != "" {
 					return r, problem
 				}
@@ -80,6 +84,29 @@ func readObject(v value.Value) (r Public, problem string) {
 		r.Headers = append(r.Headers, value.Member{Name: "Content-Type", Value: value.String(contentType)})
 	}
 	return r, ""
+}
+
+// headersOf reads an object or a list of [name, value] pairs. It joins the values of a repeated name with commas, as JavaScript's Headers does.
+func headersOf(v value.Value) (headers []value.Member, ok bool) {
+	if v.Kind() != value.KindArray {
+		return v.Members(), true
+	}
+	texts := map[string][]string{}
+	for _, item := range v.Items() {
+		pair := item.Items()
+		if len(pair) != 2 || pair[0].Kind() != value.KindString || pair[1].Kind() != value.KindString {
+			return nil, false
+		}
+		name := strings.ToLower(pair[0].Str())
+		if texts[name] == nil {
+			headers = append(headers, value.Member{Name: pair[0].Str()})
+		}
+		texts[name] = append(texts[name], pair[1].Str())
+	}
+	for i, h := range headers {
+		headers[i].Value = value.String(strings.Join(texts[strings.ToLower(h.Name)], ", "))
+	}
+	return headers, true
 }
 
 func unknownMember(name string) string {
