@@ -43,7 +43,14 @@ func writeLicences(ctx context.Context, t target, folder string) error {
 		return err
 	}
 	text.WriteString("======== libraries of the web console\n\n" + string(console))
+	engine, err := os.ReadFile(filepath.Join(root, "compute", "quickjs", "vendor", "LICENSES.txt"))
+	if err != nil {
+		return err
+	}
+	text.WriteString("\n======== the JavaScript engine\n\n" + string(engine))
 	text.WriteString("\n======== data\n\nCities are from GeoNames, https://www.geonames.org, under the Creative Commons Attribution 4.0 licence.\n" +
+		"Cities of simulated locations are selected by their air routes in OpenFlights, https://openflights.org.\n" +
+		"Time zones are from the IANA Time Zone Database, which is in the public domain.\n" +
 		"Names of countries are from the Common Locale Data Repository, copyright Unicode, Inc., under the Unicode licence.\n")
 	return writeFile(filepath.Join(folder, "THIRD-PARTY-LICENSES"), text.String())
 }

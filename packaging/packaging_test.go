@@ -103,3 +103,17 @@ func TestImageAsDockerfile(t *testing.T) {
 		}
 	}
 }
+
+func TestLicencesOfEmbeddedLibraries(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	if err := writeLicences(t.Context(), target{"linux", "amd64"}, folder); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(folder, "THIRD-PARTY-LICENSES"))
+	for _, name := range []string{"quickjs.wasm", "world-atlas", "GeoNames", "OpenFlights", "IANA"} {
+		if !bytes.Contains(text, []byte(name)) {
+			t.Errorf("%s is missing (%v)", name, err)
+		}
+	}
+}
