@@ -131,6 +131,7 @@ func TestDates(t *testing.T) {
 		{name: "day first", in: "d,n\n1.2.2024,1\n31.01.2024 14:30,2\n,3\n", options: "date-format=DD.MM.YYYY", rows: `{"d":"2024-02-01","n":1} {"d":"2024-01-31T14:30:00","n":2} {"d":"","n":3}`},
 		{name: "month first", in: "d\n1/2/2024 3:04 PM\n", options: "date-format=M/D/YYYY h:mm a", rows: `{"d":"2024-01-02T15:04:00"}`},
 		{name: "strftime", in: "d\n5 Mar 24\n", options: "date-format=%d %b %y", rows: `{"d":"2024-03-05"}`, says: "1969 to 2068"},
+		{name: "a digit short", in: "d,n\n20240131,2024111\n", options: "date-format=YYYYMMDD", rows: `{"d":"2024-01-31","n":2024111}`},
 		{name: "digits alone", in: "d,n\n20240131,2024131\n", options: "date-format=YYYYMMDD", rows: `{"d":"2024-01-31","n":2024131}`},
 		{name: "swapped", in: "d\n01/02/2024\n01/31/2024\n", options: "date-format=DD/MM/YYYY", rows: `{"d":"2024-02-01"} 3!`, says: `"01/31/2024" is not a date like DD/MM/YYYY`},
 		{name: "no column", in: "d\n31.01.2024\n", options: "date-format=DD/MM/YYYY", rows: "!", says: `fits no column: column "d" has "31.01.2024" in line 2`},

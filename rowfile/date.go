@@ -33,6 +33,7 @@ func parseDateFormat(text string) (*dateFormat, error) {
 	f := &dateFormat{text: text, shortYear: !strings.Contains(rest, "yyyy"), compact: strings.Trim(rest, "ymdhs") == "" && !strings.Contains(rest, "mmm")}
 	var layout strings.Builder
 	seen := map[byte]int{}
+	afterNumber := false
 	for twelveHours := strings.Contains(rest, "a"); rest != ""; {
 		token, part := dateToken(rest)
 		switch {
@@ -47,6 +48,10 @@ func parseDateFormat(text string) (*dateFormat, error) {
 		default:
 			seen[token[0]]++
 		}
+		if afterNumber && len(part) == 1 && (token == "mm" || token == "dd") { // without a separator, a missing digit is ambiguous
+			part = "0" + part
+		}
+		afterNumber = isDigit(part[0])
 		layout.WriteString(part)
 		rest = rest[len(token):]
 	}
