@@ -37,3 +37,10 @@ func TestAdviceFitsTheResult(t *testing.T) {
 		{name: "booleans", in: "a\nja\n", options: "types=a=boolean&decimal=comma", rows: "2!", says: "is not a boolean|true, True, TRUE"},
 	})
 }
+
+func TestPrefixWithoutColumn(t *testing.T) {
+	t.Parallel()
+	checkCases(t, []readCase{
+		{name: "missing", in: "from,_to\na,b\n", options: "from-prefix=c/&to-prefix=c/", rows: `{"from":"a","_to":"c/b"}`, says: "--from-prefix has no effect"},
+	})
+}

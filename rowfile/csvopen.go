@@ -142,7 +142,17 @@ func (s *csvSource) nameColumns(found *sample, c *charset) (names []string, err 
 	if s.key >= 0 && s.o.Key != "_key" && taken["_key"] {
 		return nil, fmt.Errorf("there is a column _key already, so column %q can't be the key", s.o.Key)
 	}
+	s.r.warnOfUnusedPrefixes(s.o, final)
 	return names, checkTypes(s.o, final)
+}
+
+// warnOfUnusedPrefixes warns of a prefix whose column is not among names.
+func (r *Reader) warnOfUnusedPrefixes(o Options, names []string) {
+	for _, end := range []string{"from", "to"} {
+		if o.Prefix["_"+end] != "" && !slices.Contains(names, "_"+end) {
+			r.warnf("--%s-prefix has no effect, because there is no column _%[1]s; rename a column, or leave the option out", end)
+		}
+	}
 }
 
 // scan counts the values of all rows in the tally, from which types are inferred. Rows that cannot be read do not count: reading the rows reports them.

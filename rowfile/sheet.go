@@ -71,6 +71,7 @@ func (s *sheetSource) setColumns(names []string) (err error) {
 	if s.taken["_id"] && !s.taken["_key"] {
 		s.ids = &jsonRows{r: s.reader, key: o.Key}
 	}
+	s.reader.warnOfUnusedPrefixes(o, final)
 	return checkTypes(o, final)
 }
 
