@@ -242,3 +242,10 @@ func FuzzManifest(f *testing.F) {
 		}
 	})
 }
+
+func TestNullableSeedColumnKeepsItsType(t *testing.T) {
+	t.Parallel()
+	const collections = `"collections": {"c": {"schema": {"properties": {"zip": {"type": ["string", "null"]}, "n": {"type": ["string", "number"]}}}}}`
+	wantDefinition(t, folder(t, texts{ManifestFile: "{" + collections + "}", "seed/c.csv": "_key,zip,n\nk,10115,1\n"}),
+		`{`+collections+`, "seed": {"c": [{"_key": "k", "zip": "10115", "n": 1}]}}`)
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/rowfile"
@@ -66,7 +67,7 @@ func (l *loader) columnTypes(collection, file string, data []byte) map[string]st
 	defer func() { _ = reader.Close() }()
 	types := map[string]string{}
 	for _, column := range reader.Detected().Columns {
-		switch asObject(asObject(schema["properties"])[column.Name])["type"] {
+		switch nonNullType(asObject(asObject(schema["properties"])[column.Name])["type"]) {
 		case "string":
 			types[column.Name] = rowfile.Text
 		case "boolean":
@@ -74,6 +75,15 @@ func (l *loader) columnTypes(collection, file string, data []byte) map[string]st
 		}
 	}
 	return types
+}
+
+// nonNullType reduces a JSON Schema type such as ["string", "null"] to its only type besides null. Others stay as they are.
+func nonNullType(declared any) any {
+	list, _ := declared.([]any)
+	if list = slices.DeleteFunc(slices.Clone(list), func(t any) bool { return t == "null" }); len(list) == 1 {
+		return list[0]
+	}
+	return declared
 }
 
 func openRows(file string, data []byte, types map[string]string) (*rowfile.Reader, error) {
