@@ -115,7 +115,7 @@ func (c *Cities) Find(name, region, country string) (City, bool) {
 	if city, found := c.lookup(Fold(name), hints); found || len(parts) < 2 {
 		return city, found
 	}
-	return c.lookup(Fold(parts[0]), append(hints, parts[1:]...))
+	return c.lookup(Fold(parts[0]), slices.Insert(hints, 1, parts[1:]...))
 }
 
 // lookup returns the city of that name that matches most hints and contradicts none. The
@@ -137,14 +137,19 @@ func (c *Cities) lookup(name string, hints []string) (City, bool) {
 }
 
 // matchHints counts the hints that name a city's country or region. A hint that names only
-// other areas rules the city out. Unknown hints are ignored.
+// other areas rules the city out. Unknown hints are ignored. So is a code before the city's country
+// if the table lacks the city's region: in "Munich, BY, DE", BY is not Belarus.
 func (c *Cities) matchHints(city City, hints []string) (n int, fits bool) {
-	for _, hint := range hints {
+	const maxCodeLength = 3
+	namesCountry := func(hint string) bool { return slices.Contains(c.areas[Fold(hint)], city.Country) }
+	for i, hint := range hints {
 		codes := c.areas[Fold(hint)]
 		switch {
 		case slices.Contains(codes, city.Country), slices.Contains(codes, city.Country+"-"+city.Region):
 			n++
-		case len(codes) > 0:
+		case len(codes) == 0:
+		case city.Region == "" && len(Fold(hint)) <= maxCodeLength && slices.ContainsFunc(hints[i+1:], namesCountry):
+		default:
 			return 0, false
 		}
 	}

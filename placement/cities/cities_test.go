@@ -11,6 +11,7 @@ func TestFind(t *testing.T) {
 	for _, want := range []struct{ name, region, country, city, in string }{
 		{"Berlin", "", "", "Berlin", "DE"}, {"münchen", "", "", "Munich", "DE"}, {"MUENCHEN", "", "", "Munich", "DE"}, {"Zurich", "", "", "Zürich", "CH"},
 		{"Cologne", "", "", "Köln", "DE"}, {"Colonia", "", "Alemania", "Köln", "DE"}, {"Pekin", "", "US", "Pekin", "US-IL"}, {"Pekin", "", "China", "Beijing", "CN"},
+		{"Munich", "BY", "DE", "Munich", "DE"}, {"Munich,BY,DE", "", "", "Munich", "DE"}, {"Munich, BY", "", "Germany", "Munich", "DE"},
 		{"Portland", "", "", "Portland", "US-OR"}, {"Portland", "Maine", "", "Portland", "US-ME"}, {"Portland, ME, USA", "", "", "Portland", "US-ME"},
 		{"San Jose, CA", "", "", "San Jose", "US-CA"}, {"Vancouver, CA", "", "", "Vancouver", "CA-BC"}, {"Ontario, CA", "", "", "Ontario", "US-CA"},
 		{"Paris (Texas)", "", "", "Paris", "US-TX"}, {"Paris", "Île-de-France", "", "Paris", "FR"}, {"Washington D.C.", "", "", "Washington", "US-DC"},
@@ -27,7 +28,7 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s, %s, %s: %s (%s), want %s (%s)", want.name, want.region, want.country, city.Name, in, want.city, want.in)
 		}
 	}
-	for _, none := range [][3]string{{"", "", ""}, {"(not set)", "", ""}, {"Berlin", "", "Peru"}, {"Nowhere at all", "", ""}, {",", "", ""}} {
+	for _, none := range [][3]string{{"", "", ""}, {"(not set)", "", ""}, {"Berlin", "", "Peru"}, {"Munich", "DE", "US"}, {"Seattle", "TX", "US"}, {"Nowhere at all", "", ""}, {",", "", ""}} {
 		if city, found := c.Find(none[0], none[1], none[2]); found {
 			t.Errorf("%q is %s", none, city.Name)
 		}
