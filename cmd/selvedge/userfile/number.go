@@ -100,7 +100,7 @@ func degrees(text string, limit float64) (float64, error) {
 			return 0, errInvalid
 		}
 		if i == 0 && strings.HasPrefix(parts[0], "-") {
-			sign, part = -sign, -part
+			sign, part = -1, -part
 		}
 		value += part / unit
 	}

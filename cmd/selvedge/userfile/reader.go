@@ -40,7 +40,28 @@ type LineError struct {
 func (e *LineError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Err) }
 func (e *LineError) Unwrap() error { return e.Err }
 
-func (r *reader) readAll(source *rowfile.Reader) error {
+// scanColumns recognizes the columns of a format without a header. It reads all rows, because any row can lack a field.
+func scanColumns(source *rowfile.Reader) (columns, error) {
+	all, firstLine, empty := map[string]string{}, 0, true
+	err := eachRow(source, func(line int, values map[string]string) error {
+		if maps.Copy(all, values); empty {
+			firstLine, empty = line, false
+		}
+		return nil
+	})
+	if err != nil || empty {
+		return nil, err
+	}
+	header := slices.Sorted(maps.Keys(all))
+	found := recognizeColumns(header)
+	if !found.hasPosition() {
+		return nil, &LineError{firstLine, fmt.Errorf("no field says where the users are: it has %s; want city, or latitude and longitude", quoted(header))}
+	}
+	return found, nil
+}
+
+// eachRow calls visit with the fields of each row, and stops at the first error.
+func eachRow(source *rowfile.Reader, visit func(line int, values map[string]string) error) error {
 	for {
 		row, err := source.Next()
 		switch {
@@ -55,13 +76,7 @@ func (r *reader) readAll(source *rowfile.Reader) error {
 		if err != nil {
 			return &LineError{row.Line, err}
 		}
-		if r.columns == nil { // the format has no header, so its first row names the columns
-			header := slices.Sorted(maps.Keys(values))
-			if r.columns = recognizeColumns(header); !r.columns.hasPosition() {
-				return &LineError{row.Line, fmt.Errorf("no field says where the users are: it has %s; want city, or latitude and longitude", quoted(header))}
-			}
-		}
-		if err := r.add(row.Line, values); err != nil {
+		if err := visit(row.Line, values); err != nil {
 			return &LineError{row.Line, err}
 		}
 	}
@@ -96,7 +111,7 @@ func (r *reader) coordinates(row *textRow, latitude, longitude string) (found bo
 		if ok {
 			row.City = ""
 		}
-		return ok, nil
+		return ok && (row.Latitude != 0 || row.Longitude != 0), nil
 	}
 	if latitude == "" || longitude == "" {
 		return false, errors.New("the row has only one coordinate: want latitude and longitude, or neither")

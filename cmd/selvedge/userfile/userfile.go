@@ -86,7 +86,7 @@ func read(in rowfile.Input, o rowfile.Options, known *cities.Cities) (*File, err
 	}
 	defer func() { _ = source.Close() }() // it was only read
 	r := reader{File: &File{}, known: known, columns: columns, countryUsers: map[string]float64{}}
-	if err := r.readAll(source); err != nil {
+	if err := eachRow(source, r.add); err != nil {
 		return nil, err
 	}
 	for _, warning := range source.Warnings() {
@@ -96,12 +96,21 @@ func read(in rowfile.Input, o rowfile.Options, known *cities.Cities) (*File, err
 	return r.File, r.finish()
 }
 
-// open starts reading and recognizes the columns, which are nil for a format without a header. CSV fields are read as text,
+// open starts reading and recognizes the columns. CSV fields are read as text,
 // because only this package knows that 1.200 users are twelve hundred.
 func open(in rowfile.Input, o rowfile.Options) (*rowfile.Reader, columns, error) {
 	source, err := rowfile.Open(in, o)
-	if err != nil || source.Detected().Format != rowfile.CSV {
-		return source, nil, err
+	if err != nil {
+		return nil, nil, err
+	}
+	if source.Detected().Format != rowfile.CSV {
+		found, err := scanColumns(source)
+		_ = source.Close() // it was only read
+		if err != nil {
+			return nil, nil, err
+		}
+		source, err = rowfile.Open(in, o)
+		return source, found, err
 	}
 	o.Types = map[string]string{}
 	for _, c := range source.Detected().Columns {

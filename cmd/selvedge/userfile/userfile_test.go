@@ -45,6 +45,9 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 		"no numbers":          {"city\nOslo\nOslo\n", "Oslo 1, Oslo 1"},
 		"JSON Lines":          {`{"city":"Wien","users":5}` + "\n" + `{"city":"Graz","users":2.0}`, "Vienna 5, Graz 2"},
 		"JSON":                {`[{"lat":1,"lon":2,"users":"5"}]`, " 5"},
+		"null in first row":   {`[{"city":"Oslo","users":null},{"city":"Rome","users":7}]`, "Rome 7"},
+		"place in later row":  {`[{"users":2},{"city":"Rome","users":7}]`, "Rome 7, ? 2"},
+		"null island in one":  {"coordinates,count\n\"0, 0\",3\n", "? 3"},
 		"three decimals":      {`{"city":"Oslo","users":12.345}`, "Oslo 12"},
 		"null island":         {"city,lat,lon,users\nNowhere at all,0,0,4\nOslo,0,0,1\n", "Oslo 1, ?Nowhere at all 4"},
 		"quotes by backslash": {"city,note,users\nOslo,\"the \\\"old\\\" one\",4\n", "Oslo 4"},
@@ -148,4 +151,13 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestMinusAndHemisphereAgree(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"-33.87 S", "-33.87 W", "33.87 S", "-33.87"} {
+		if got, err := degrees(text, 90); err != nil || got != -33.87 {
+			t.Errorf("%s: %v, %v", text, got, err)
+		}
+	}
 }
