@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 const (
 	linesPerTransaction = 1000                   // the most input lines that are published together
 	batchLinger         = 200 * time.Millisecond // how long the first line of a batch waits for more
+	signalDelay         = 100 * time.Millisecond // how long an unterminated last line waits for an interrupt
 	interruptGrace      = 5 * time.Second        // how long publishing may continue after an interrupt
 )
 
@@ -31,6 +33,9 @@ func eachLineBatch(ctx context.Context, from io.Reader, handle func(context.Cont
 	}
 	if failed := b.flush(); failed != nil {
 		return failed
+	}
+	if ctx.Err() != nil {
+		return errInterrupted
 	}
 	return err
 }
@@ -66,7 +71,15 @@ func (b *lineBatcher) scan() error {
 	lines := bufio.NewScanner(text)
 	lines.Buffer(nil, 4<<20)
 	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
-		return bufio.ScanLines(data, atEOF && lines.Err() == nil) // a line that an error cut short is not a message
+		ended := atEOF && lines.Err() == nil // a line that an error cut short is not a message
+		if ended && len(data) > 0 && bytes.IndexByte(data, '\n') < 0 {
+			select { // Ctrl-C also kills the writer of a pipe, and the end of the input may arrive before the signal
+			case <-b.interrupt:
+				return 0, nil, errInterrupted
+			case <-time.After(signalDelay):
+			}
+		}
+		return bufio.ScanLines(data, ended)
 	})
 	for lines.Scan() {
 		if len(lines.Bytes()) == 0 {

@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -60,4 +62,22 @@ func TestPublishFromOpenInput(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInterruptJustAfterTheEndOfInput(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for delay, want := range map[time.Duration]string{time.Millisecond: "whole", time.Hour: "whole part"} {
+			ctx, cancel := context.WithTimeout(t.Context(), delay)
+			var got []string
+			err := eachLineBatch(ctx, strings.NewReader("whole\npart"), func(_ context.Context, lines []string) error {
+				got = append(got, lines...)
+				return nil
+			})
+			cancel()
+			if strings.Join(got, " ") != want || errors.Is(err, errInterrupted) != (want == "whole") {
+				t.Errorf("interrupt after %v: %q, %v", delay, got, err)
+			}
+		}
+	})
 }
