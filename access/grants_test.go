@@ -35,6 +35,11 @@ func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
 		"*/collection/s=ro shop/stream/*=none":           "shop/stream/*=none",
 		"*/stream/s=ro shop/collection/*=none":           "shop/collection/*=none",
 		"*/collection/_c=ro *=none shop/collection/*=rw": "*=none shop/collection/*=rw",
+		"*/stream/*=none shop/collection/*=rw":           "shop/collection/*=rw shop/stream/*=none",
+		"*/stream/*=none shop/collection/s=rw":           "shop/stream/s=none",
+		"*/stream/s=ro shop/collection/s=rw":             "shop/stream/s=ro",
+		"*/stream/*=none shop/stream/s=rw":               "shop/stream/s=rw",
+		"*/stream/*=none */stream/s=rw":                  "shop/stream/s=rw",
 	} {
 		var got [2][5]string
 		for i, text := range []string{levels, same} {

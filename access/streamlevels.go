@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -33,11 +34,43 @@ func cappedStreamLevels(levels, caps map[string]Level) map[string]Level {
 	if streamCaps == nil {
 		streamCaps = caps
 	}
-	if streams := streamLevels(levels); streams != nil {
-		return capLevels(streams, streamCaps)
+	own := onlyStreamLevels(levels)
+	streams := maps.Clone(levels)
+	maps.Copy(streams, own)
+	streams = capInheritedLevels(capLevels(streams, streamCaps), own, onlyStreamLevels(caps))
+	if own == nil && maps.Equal(streams, capLevels(levels, caps)) {
+		return nil
 	}
-	if streams := capLevels(levels, streamCaps); !maps.Equal(streams, capLevels(levels, caps)) {
-		return streams
+	return streams
+}
+
+// onlyStreamLevels is streamLevels without the levels that streams inherit from collections or the fabric.
+func onlyStreamLevels(levels map[string]Level) map[string]Level {
+	levels = maps.Clone(levels)
+	maps.DeleteFunc(levels, func(resource string, _ Level) bool { return !strings.HasPrefix(resource, KindStream+"/") })
+	return streamLevels(levels)
+}
+
+// capInheritedLevels applies caps on streams to the levels that streams inherit from collections.
+// Only the levels in own, which were granted on streams, are exempt. All maps are keyed like collections.
+func capInheritedLevels(levels, own, caps map[string]Level) map[string]Level {
+	const all = KindCollection + "/" + Default
+	out := maps.Clone(levels)
+	// The default comes first, because named streams fall back to it.
+	for _, resource := range slices.Concat([]string{all}, slices.Collect(maps.Keys(levels)), slices.Collect(maps.Keys(caps))) {
+		kind, name, _ := strings.Cut(resource, "/")
+		limit := caps[resource]
+		if limit == "" && own[all] == "" {
+			limit = caps[all]
+		}
+		if kind != KindCollection || limit == "" || own[resource] != "" {
+			continue
+		}
+		s := Subject{Kind: kind, Name: name}
+		l := intersectLevels(cmp.Or(levels[resource], inheritedLevel(levels, s)), limit)
+		if l != cmp.Or(out[resource], inheritedLevel(out, s)) {
+			out[resource] = l
+		}
 	}
-	return nil
+	return out
 }
