@@ -22,8 +22,9 @@ func (p *Program) Ask(src string) (query string, table *Stream, err error) {
 		return "", nil, scanErr
 	}
 	program := *p // checking writes to it
-	program.src, program.warnings, program.mistake = src, nil, nil
+	program.src, program.warnings, program.Mistakes, program.mistake = src, nil, nil, nil
 	c := newChecker(&program)
+	c.adHoc = true
 	reader := &parser{src: src, tokens: tokens, fractions: c.fractions}
 	reader.next()
 	q := reader.adHocQuery()

@@ -150,7 +150,7 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 		}
 	}
 	if unclear != nil {
-		c.reportMistake(unclear.at, len(a.retention) > 0, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
+		c.reportMistake(unclear.at, false, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
 	}
 	if !purges {
 		clear(a.retention)

@@ -73,6 +73,7 @@ type checker struct {
 	*Program
 	statements        []*statement
 	fieldless         []*Stream // declarations whose streams are inferred from their AS SELECT instead
+	adHoc             bool      // it checks the query of Ask
 	explicitPlacement bool      // the program declares its placement
 	err               *parse.Error
 
@@ -180,7 +181,7 @@ func (c *checker) check() {
 	}
 	if c.err == nil {
 		c.connect()
-		c.checkDroppedOptions()
+		c.checkDroppedOptions(c.fieldless)
 		c.checkTopicSources()
 	}
 	if c.LocalState && c.Placement != ByOrigin && c.Placement != Everywhere {

@@ -14,27 +14,31 @@ import (
 // CheckDeploy returns an error for a program that must not be newly deployed. A stored one still runs, unless CheckNew fails too.
 func (p *Program) CheckDeploy() error { return cmp.Or(p.CheckNew(), p.mistake) }
 
-// reportMistake records a warning. If the mistake gives wrong results, CheckDeploy also refuses the program.
+// reportMistake records a warning. If the mistake gives wrong results for every input, CheckDeploy also refuses the program.
 func (p *Program) reportMistake(at int, wrongResults bool, message, hint string) {
 	p.warn(message + ": " + hint)
+	if text := message + ": " + hint; !slices.Contains(p.Mistakes, text) {
+		p.Mistakes = append(p.Mistakes, text)
+	}
 	if wrongResults && p.mistake == nil {
 		p.mistake = errorAt(p.src, at, message, hint)
 	}
 }
 
 // checkDroppedOptions reports the options of CREATE STREAM ... AS SELECT without fields, which do not reach the inferred stream.
-func (c *checker) checkDroppedOptions() {
-	for _, s := range c.fieldless {
+func (p *Program) checkDroppedOptions(fieldless []*Stream) {
+	for _, s := range fieldless {
 		changesOutput := s.Target != s.Name || s.keyName != "" || s.Local
-		if inferred := c.stream(s.Name); inferred != nil && (changesOutput || s.timeName != "" || s.onError) {
-			c.reportMistake(s.at, changesOutput && inferred.Output, "the options of "+s.Name+" have no effect without its fields",
+		i := slices.IndexFunc(p.Streams, func(inferred *Stream) bool { return inferred.Name == s.Name })
+		if i >= 0 && (changesOutput || s.timeName != "" || s.onError) {
+			p.reportMistake(s.at, s.Target != s.Name && p.Streams[i].Output, "the options of "+s.Name+" have no effect without its fields",
 				"write CREATE STREAM "+s.Name+" WITH (...) (field TYPE, ...) AS SELECT ...")
 		}
 	}
 }
 
 // checkSessionKey reports a query that lacks the key of a named session window. In language 1, only the first query gets it.
-func (c *checker) checkSessionKey(s *statement) {
+func (p *Program) checkSessionKey(s *statement) {
 	key := s.window.takenKey
 	if key == nil {
 		return
@@ -42,17 +46,17 @@ func (c *checker) checkSessionKey(s *statement) {
 	isKey := func(e ast.Expr) bool {
 		return Text(e) == Text(key) || Text(e) == cmp.Or(s.alias.text, s.from.text)+"."+Text(key)
 	}
-	if !slices.ContainsFunc(s.groups, isKey) { // PARTITION WITH may separate the keys already, so it gets only the warning
-		c.reportMistake(s.at, s.part == nil, "in language 1 the key of the session window "+s.from.text+" applies only to its first query",
+	if !slices.ContainsFunc(s.groups, isKey) { // a filter or PARTITION WITH may separate the keys already
+		p.reportMistake(s.at, false, "in language 1 the key of the session window "+s.from.text+" applies only to its first query",
 			"add the key to GROUP BY in the query for "+s.into.text+", or write @App:language('2')")
 	}
 }
 
 // checkConversion reports a constant type that convert and cast do not know, and so treat as 'double'.
-func (c *checker) checkConversion(at int, typeName ast.Expr) {
+func (p *Program) checkConversion(at int, typeName ast.Expr, adHoc bool) {
 	text, constant := stringLiteral(typeName)
 	written := Type(strings.ToUpper(text))
-	if !constant || slices.Contains([]Type{String, Long, Double, Bool}, written.widened()) || written == Object && c.Language == 2 {
+	if !constant || slices.Contains([]Type{String, Long, Double, Bool}, written.widened()) || written == Object && p.Language == 2 {
 		return
 	}
 	hint := "write 'string', 'int', 'long', 'double', 'float' or 'bool'"
@@ -60,5 +64,6 @@ func (c *checker) checkConversion(at int, typeName ast.Expr) {
 	if meant != written && meant != Object {
 		hint = "write '" + strings.ToLower(string(meant)) + "'"
 	}
-	c.reportMistake(at, meant == String || meant == Bool || meant == Object, "a conversion treats the unknown type '"+shortened(text)+"' as 'double'", hint)
+	// A number may serve as well, as in a concatenation. Only an ad hoc query is refused, because its reply has no warnings.
+	p.reportMistake(at, adHoc && (meant == String || meant == Bool || meant == Object), "a conversion treats the unknown type '"+shortened(text)+"' as 'double'", hint)
 }

@@ -12,9 +12,10 @@ import (
 type Program struct {
 	Name, Description string // empty if the program declares none
 	Placement         Placement
-	Lateness          int64  // how late events may arrive, in milliseconds
-	Earliest          bool   // the last subscription.initial.position is Earliest; see StartsEarliest
-	Late              string // the stream that gets late events; empty when they are dropped
+	Lateness          int64    // how late events may arrive, in milliseconds
+	Earliest          bool     // the last subscription.initial.position is Earliest; see StartsEarliest
+	Late              string   // the stream that gets late events; empty when they are dropped
+	Mistakes          []string // the warnings about constructs that do not do what they say
 	Streams           []*Stream
 	Queries           []*Query // in the order in which rows pass them
 

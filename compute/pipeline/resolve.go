@@ -236,7 +236,7 @@ func (r *resolver) call(e *ast.Call, args []ast.Expr) ast.Expr {
 		return e
 	}
 	if f.Definition == convertDefinition {
-		r.checkConversion(e.Pos.Offset, args[1])
+		r.checkConversion(e.Pos.Offset, args[1], r.adHoc)
 	}
 	switch {
 	case f.Family == "time":

@@ -9,7 +9,8 @@ import (
 
 // pattern matches stages of one row each. A partial match is in a list of the stage that it waits for. If that stage is a NOT ... FOR (an absence)
 // that ends before the match times out, the match is also in the stage's timer queue, which the watermark fires.
-// A row for the next stage ends the absence without waiting for the watermark. It finds the matches of its part through a second timer:
+// A row for the next stage that is later than the period ends the absence without waiting for the watermark.
+// It finds the matches of its part through a second timer:
 //
 //	absenceSpace | stage | part: a timer (the end of the period, list | number)
 type pattern struct{ matches }
@@ -43,8 +44,8 @@ func (o *pattern) take(stage int, row []value.Value, m eventMeta) {
 		switch {
 		case o.q.cannotComplete(p, stage, m.Time):
 			o.drop(p)
-		case m.Time < p.Time || s.Absent > 0 && m.Time >= p.Time+s.Absent:
-		case o.r.failed != nil || !o.extend(p, row):
+		case m.Time < p.Time || s.Absent > 0 && m.Time >= p.Time+s.Absent: // outside the period of this match
+		case o.r.failed != nil || !o.extend(p, row): // extend adds the row to p if it fits
 		case s.Absent > 0:
 			o.drop(p)
 		default:
