@@ -18,6 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/roles"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -257,5 +259,35 @@ func TestReferencePage(t *testing.T) {
 		if name := match[1]; !slices.Contains([]string{"properties", "additionalProperties", "items"}, name) && !bytes.Contains(page, []byte("`"+name+"`")) {
 			t.Errorf("the page lacks the member %s", name)
 		}
+	}
+}
+
+func TestStoredPipelineWithAMistakeCanBeStopped(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const text = "CREATE STREAM s (k STRING); CREATE STREAM o WITH (stream = 'x') AS SELECT k FROM s"
+	declare := func(program string, active bool) Request {
+		return w.declare(fmt.Sprintf(`{"pipelines":{"p":{"program":%q,"active":%t}}}`, program, active))
+	}
+	w.must(errorOf(w.apply(declare(strings.Replace(text, "'x'", "'o'", 1), true))))
+	if _, err := w.apply(declare(text, true)); !strings.Contains(fmt.Sprint(err), "no effect") {
+		t.Fatalf("a new text: %v", err)
+	}
+	d, err := pipelinerunner.Find(w.fabric, "p")
+	w.must(err)
+	d.Text = text
+	w.must(errorOf(w.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, "p", d.Document())}})))
+	if got := string(encode(w.diff(declare(text, false)))); !strings.Contains(got, "warning: the options of o") {
+		t.Errorf("no warning: %s", got)
+	}
+	w.must(errorOf(w.apply(declare(text, false))))
+}
+
+func TestConflictRuleMustBeAString(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	_, err := w.apply(w.declare(`{"collections":{"a":{},"b":{"invariants":{"reference":{"f":{"collection":"a","onConflict":true}}}}}}`))
+	if !strings.Contains(fmt.Sprint(err), "onConflict is true") {
+		t.Error(err)
 	}
 }

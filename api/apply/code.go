@@ -149,6 +149,11 @@ func (p *plan) planPipelines() {
 	}
 	for _, s := range puts(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
 		want := p.want.Pipelines[s.Name]
+		if compiled, err := pipelinerunner.Compile(want.Program); err == nil { // the deployment reports an error
+			for _, mistake := range compiled.Program.Mistakes {
+				s.warnf("%s", mistake)
+			}
+		}
 		if s.Action == definition.Update {
 			s.Destructive = lostState(p.target.call.Fabric, s.Name, want.Program)
 		}
@@ -160,7 +165,7 @@ func (p *plan) planPipelines() {
 			return err
 		}
 		s.does(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
-			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: enabled(want.Active), Restart: new(s.Destructive != "")}
+			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: enabled(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying}
 			if !t.rehearsal { // the copy has only one location
 				r.Locations = orEmpty(want.Locations)
 			}

@@ -136,6 +136,9 @@ func promisesOf(c definition.Collection) (schema.Promises, error) {
 			}
 		}
 	}
+	if _, err := schema.Declare(nil, new(valueOf(c.Invariants))); err != nil { // normalizing would hide what a declaration refuses
+		return promises, at(err, "invariants")
+	}
 	promises.Home, err = schema.ParseStrong(c.Strong)
 	return promises, at(err, "strong")
 }

@@ -27,6 +27,7 @@ type target struct {
 	service   *api.Service
 	call      *api.Call
 	rehearsal bool
+	copying   bool // a rehearsal is receiving the stored objects of the real fabric
 	// do runs a verb as the operation with an id, so that denials, limits and the audit log apply to it.
 	do func(id, resource string, verb func() error) error
 }

@@ -35,6 +35,7 @@ type DeployRequest struct {
 	Active     bool     // it runs; otherwise messages wait for it
 	Locations  []string // the locations that may run it: empty for all, nil to keep the current ones
 	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil allows it with a warning
+	Stored     bool     // Text is copied from a stored pipeline, so the checks of new programs do not apply
 }
 
 // ProgramName checks a program, and returns its @App:name.
@@ -64,7 +65,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, err
 	}
-	if err := plan.Program.CheckDeploy(); err != nil && (previous == nil || previous.Text != r.Text) { // a stored program can still be stopped
+	if err := plan.Program.CheckDeploy(); err != nil && !r.Stored && (previous == nil || previous.Text != r.Text) { // a stored program can still be stopped
 		return Info{}, api.Fail(api.PipelineInvalid, "%v", err)
 	}
 	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
