@@ -182,6 +182,9 @@ func (r Resolver) ofOperation(p *region.Placement, kind string, op value.Value) 
 	case p == nil:
 		return "", nil
 	case kind == "publish":
+		if !key.IsNull() && key.Kind() != value.KindString { // the message has the JSON text as its key
+			key = value.String(string(value.AppendJSON(nil, key)))
+		}
 		return r.OfValue(p, key)
 	case kind == "insert", kind == "upsert", kind == "kvset":
 		return r.New(p, key.Str(), doc)
