@@ -137,11 +137,15 @@ func (q *request) keepStream() error {
 	if err != nil {
 		return err
 	}
-	body, err := q.jsonOr(value.Object())
-	if text == "" && (err != nil || body.Len() > 0) {
-		return api.Fail(api.BadParameter, "a stream is not changed by a body: put retention and compact into the address, as in ?retention=7d")
+	var warnings []string
+	if body, err := q.jsonOr(value.Object()); err != nil || body.Len() > 0 {
+		const advice = "put retention and compact into the address, as in ?retention=7d"
+		if text == "" {
+			return api.Fail(api.BadParameter, "a stream is not changed by a body: %s", advice)
+		}
+		warnings = []string{"the body is not used: " + advice} // honouring "compact": false would delete messages that existing callers keep
 	}
-	change := api.StreamChange{Compact: object(body).flagOr("compact")} // the parameter takes precedence
+	var change api.StreamChange
 	if text != "" || q.hr.URL.Query().Has("retention") {
 		change.Retention = &retention
 	}
@@ -158,7 +162,7 @@ func (q *request) keepStream() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, q.streamValue(&s))
+	return q.ok(http.StatusOK, append(warningsMember(warnings), member("result", q.streamValue(&s)))...)
 }
 
 func (q *request) dropStream() error {
