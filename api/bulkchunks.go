@@ -200,7 +200,10 @@ func (b *bulkWrite) writeSingly(ctx context.Context, lanes int) {
 	}
 	c.work.Wait(ctx, wait.Wait)
 	for i := range calls {
-		c.mergePart(&calls[i])
+		part := &calls[i]
+		c.saw(part.seen)
+		c.replayed = c.replayed.Max(part.replayed)
+		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable
 	}
 }
 

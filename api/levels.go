@@ -175,10 +175,3 @@ func (c *Call) committed(r *fabric.Receipt) {
 		c.replayed = c.replayed.Max(clock.VectorOf(clock.Row{Origin: r.Stamp.Origin, Time: r.Stamp.Time}))
 	}
 }
-
-// mergePart merges the state of a part of the request into the whole.
-func (c *Call) mergePart(part *Call) {
-	c.saw(part.seen)
-	c.replayed = c.replayed.Max(part.replayed)
-	c.newest, c.stable = c.newest || part.newest, c.stable || part.stable
-}

@@ -294,11 +294,11 @@ func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transact
 			return s.commitRestricted(ctx, c, &t)
 		}
 	}
-	return commitMetered(ctx, t, c)
+	return c.commitMetered(ctx, t)
 }
 
 // commitMetered commits without checking rights. While it waits, the caller holds no processor turn and is not charged.
-func commitMetered(ctx context.Context, t fabric.Transaction, c *Call) (fabric.Receipt, error) {
+func (c *Call) commitMetered(ctx context.Context, t fabric.Transaction) (fabric.Receipt, error) {
 	began := c.work.Now()
 	if c.work.Tenant != nil {
 		t.Turn = c.work.Tenant

@@ -78,7 +78,7 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		return orNil(err)
 	}
 	// The right to publish includes the right to retain, so this commit checks no rights on the collection of retained messages.
-	_, err := commitMetered(ctx, t, c)
+	_, err := c.commitMetered(ctx, t)
 	return orNil(err)
 }
 
