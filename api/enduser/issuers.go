@@ -61,7 +61,7 @@ func memberOf(doc fabric.Document, name string) (value.Value, error) {
 	return v, nil
 }
 
-// readAll decodes the JSON text in a member of all documents with a key prefix, by the rest of their keys.
+// readAll decodes one JSON-encoded member of each document whose key has the prefix. The keys of the result lack that prefix.
 func readAll[T any](f *fabric.Fabric, prefix, member string) (map[string]T, error) {
 	all := map[string]T{}
 	if _, exists := f.Collection(reserved.EndUsers); !exists {

@@ -2,7 +2,7 @@
 // regions: child fabrics at some of the locations. The parent therefore cannot tell
 // whether documents break a promise (a constraint), whether a promise is active, or whether an index is filled.
 //
-// Replies have names from definitions only: no key, value or count leaves a region.
+// Replies name only collections, constraints and indexes: no key, value or count leaves a region.
 package placed
 
 import (

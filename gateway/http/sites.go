@@ -16,7 +16,7 @@ type siteHandler struct {
 	domain string // each site has its own host below this domain; empty if sites are served by path only
 }
 
-// address reports whether a request is for a static file. Every request to a site's own host is, because the console or the API there would
+// address reports whether a request is for a static file. A site's own host serves nothing else, because the console or the API there would
 // share the site's origin.
 func (h *siteHandler) address(q *request) (site.Address, bool) {
 	if h.domain != "" && q.relay == nil && !q.server.hostServed(q.hr.Host) {

@@ -1,4 +1,4 @@
-// Package machine runs one machine of a location that has several.
+// Package machine runs one machine of a location that has several. A location is one site of the system, and its databases are called fabrics.
 //
 // Every machine has the whole store of the location (package replicated). The leader of their shared Raft log is the owner: it
 // runs the Location, exactly as a single machine does, and to other locations a takeover looks like a restart. The other
@@ -50,7 +50,7 @@ type Config struct {
 	About   About
 	// ClockOffset is how far this machine's clock may be from the owner's.
 	ClockOffset time.Duration
-	// Final lists the errors of a location that end all its machines.
+	// Final lists the errors of the Location after which no other machine should take over: they stop all machines.
 	Final []error
 
 	Data        string
@@ -84,7 +84,7 @@ type Host interface {
 	OpenLog(folder string, failed func(error)) (*pebble.DB, error)
 	// IsStoreFile reports whether a file of the data folder belongs to the store, or needs its keys.
 	IsStoreFile(name string) bool
-	// PurgeFiles removes the data of the request's erased persons from the files beside the store.
+	// PurgeFiles removes erased personal data from the files beside the store.
 	PurgeFiles(*pebble.DB, PurgeRequest) error
 	// Maintain does the background maintenance that every copy of the store needs, until the context ends.
 	Maintain(ctx context.Context, store *pebble.DB)
@@ -109,7 +109,7 @@ type Ownership struct {
 	Takeover bool
 }
 
-// Location is the running location.
+// Location is the database server that the owner runs on the replicated store.
 type Location interface {
 	Gateway() *gateway.Server
 	// ClockTrusted reports whether the location's checks of its wall clock find nothing wrong.

@@ -45,7 +45,7 @@ func (o *pattern) take(stage int, row []value.Value, m eventMeta) {
 		case o.q.cannotComplete(p, stage, m.Time):
 			o.drop(p)
 		case m.Time < p.Time || s.Absent > 0 && m.Time >= p.Time+s.Absent: // outside the period of this match
-		case o.r.failed != nil || !o.extend(p, row): // extend adds the row to p if it fits
+		case o.r.failed != nil || !o.extend(p, row): // the row does not meet the condition
 		case s.Absent > 0:
 			o.drop(p)
 		default:
