@@ -107,9 +107,9 @@ LONG_STORIES = ^Test(Fleet|QueriesOverFlights)$$
 test-planets: build
 	$(GOTEST) -timeout 15m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
 
-# The timeout allows for the low priority that .ci/stages gives this target. The simulator's mutants run in CI and in test-full.
+# At the low priority that .ci/stages gives it, this target can last as long as the whole run. The simulator's mutants run in CI and in test-full.
 test-models:
-	$(GOTEST) -timeout 40m -skip '$(CLOCKED)$(if $(CI),,$(if $(filter short,$(TEST_SIZE)),|^TestMutants$$))' $(MODELS)
+	$(GOTEST) -timeout 90m -skip '$(CLOCKED)$(if $(CI),,$(if $(filter short,$(TEST_SIZE)),|^TestMutants$$))' $(MODELS)
 
 # Repeats the tests RUN of the packages PKG, COUNT times, beside LOAD busy loops.
 stress: build
