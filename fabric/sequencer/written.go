@@ -44,7 +44,7 @@ const (
 
 // written remembers the keys that commits wrote, in their order. What is in a chunk stays as it is.
 type written struct {
-	chunks [][]change
+	chunks []chunk
 	keep   int           // chunks that are kept in any case
 	floor  uint64        // commits up to this one are forgotten
 	oldest func() uint64 // number from which on an open transaction needs to know
@@ -73,15 +73,12 @@ func Seen(key []byte) bool {
 }
 
 func (w *written) add(c change) {
-	if c.cut = len(c.key) > wholeKey; c.cut {
-		c.key = bytes.Clone(c.key[:wholeKey])
+	if n := len(w.chunks); n == 0 {
+		w.chunks = append(w.chunks, chunk{}) // grows on demand, because many fabrics stay nearly idle
+	} else if last := &w.chunks[n-1]; len(last.entries) == chunkKeys {
+		w.chunks = append(w.chunks, last.successor())
 	}
-	n := len(w.chunks)
-	if n == 0 || len(w.chunks[n-1]) == chunkKeys {
-		w.chunks = append(w.chunks, make([]change, 0, chunkKeys))
-		n++
-	}
-	w.chunks[n-1] = append(w.chunks[n-1], c)
+	w.chunks[len(w.chunks)-1].add(c)
 	w.total++
 }
 
@@ -112,27 +109,26 @@ func (w *written) turn(number uint64) {
 		w.sealed = [2]uint64{w.sealed[1], number}
 	}
 	for len(w.chunks) > w.keep {
-		first := w.chunks[0]
-		last := first[len(first)-1].number
+		last := w.chunks[0].lastCommit()
 		if len(w.chunks) <= mostChunks && (begins < last || w.oldest != nil && w.oldest() < last) {
 			return
 		}
 		w.floor = last
-		w.chunks[0] = nil
+		w.chunks[0] = chunk{}
 		w.chunks = w.chunks[1:]
 	}
 }
 
 // Look is what commits have written up to a moment. It stays as it is, and may be compared from any goroutine.
 type Look struct {
-	chunks [][]change
+	chunks []chunk
 	floor  uint64
 	number uint64 // of the last commit
 }
 
 // since is what commits after one have written, of which number is the last.
 func (w *written) since(from, number uint64) Look {
-	first := sort.Search(len(w.chunks), func(i int) bool { return w.chunks[i][len(w.chunks[i])-1].number > from })
+	first := sort.Search(len(w.chunks), func(i int) bool { return w.chunks[i].lastCommit() > from })
 	return Look{w.chunks[first:], w.floor, number}
 }
 
@@ -152,9 +148,9 @@ func (l Look) Compare(s *Scanned) error {
 		return &Overtaken{Forgotten: true}
 	}
 	for _, chunk := range l.chunks {
-		from := sort.Search(len(chunk), func(j int) bool { return chunk[j].number > s.Since })
-		for j := range chunk[from:] {
-			if c := &chunk[from+j]; s.holds(c) {
+		from := sort.Search(len(chunk.entries), func(j int) bool { return chunk.entries[j].number > s.Since })
+		for j := from; j < len(chunk.entries); j++ {
+			if c := chunk.at(j); s.holds(&c) {
 				return &Overtaken{Key: c.key, Collection: c.collection}
 			}
 		}

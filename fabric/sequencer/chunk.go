@@ -1,0 +1,39 @@
+package sequencer
+
+// chunk stores up to chunkKeys changes in two arrays without pointers. A busy fabric remembers tens of thousands of keys, and as separate
+// objects they would lengthen every garbage collection. Both arrays are append-only, so a copy of a chunk is a snapshot.
+type chunk struct {
+	entries []chunkEntry
+	keys    []byte
+}
+
+// chunkEntry is a change whose key is in chunk.keys.
+type chunkEntry struct {
+	number     uint64
+	collection uint32
+	keyOffset  uint32
+	keyLength  uint16 // 0 for the change of a count
+	cut        bool
+}
+
+// successor returns an empty chunk with room for slightly longer keys than those of k.
+func (k *chunk) successor() chunk {
+	return chunk{make([]chunkEntry, 0, chunkKeys), make([]byte, 0, len(k.keys)+len(k.keys)/8)}
+}
+
+func (k *chunk) add(c change) {
+	length := min(len(c.key), wholeKey)
+	k.entries = append(k.entries, chunkEntry{c.number, c.collection, uint32(len(k.keys)), uint16(length), length < len(c.key)})
+	k.keys = append(k.keys, c.key[:length]...)
+}
+
+func (k *chunk) at(i int) change {
+	e := &k.entries[i]
+	c := change{number: e.number, collection: e.collection, cut: e.cut}
+	if e.keyLength > 0 {
+		c.key = k.keys[e.keyOffset:][:e.keyLength:e.keyLength]
+	}
+	return c
+}
+
+func (k *chunk) lastCommit() uint64 { return k.entries[len(k.entries)-1].number }
