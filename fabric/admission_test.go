@@ -163,6 +163,30 @@ func TestLocalCommitOvertakesBulkWork(t *testing.T) {
 	})
 }
 
+func TestIndexBuildWaitsForPendingCommits(t *testing.T) {
+	t.Parallel()
+	onSlowDisk(t, fabric.Config{}, func(t *testing.T, f *fabric.Fabric) {
+		var writes []fabric.Write
+		for i := range 3000 { // many rounds of the build
+			writes = append(writes, insertEmpty(t, fmt.Sprint(i)))
+		}
+		commit(t, f, writes...)
+		answer := fabric.HoldCommit(f)
+		built := make(chan error, 1)
+		go func() {
+			_, _, err := f.CreateIndex(t.Context(), "c", fabric.IndexSpec{Type: "persistent", Fields: []string{"a"}})
+			built <- err
+		}()
+		if time.Sleep(time.Minute); len(built) > 0 {
+			t.Error("the index was built while a commit was pending")
+		}
+		answer()
+		if err := <-built; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestPointsWaitForCompaction(t *testing.T) {
 	limits := fabric.Limits{Series: fabric.SeriesLimits{Batches: 1, Points: 1}}
 	t.Parallel()

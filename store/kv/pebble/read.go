@@ -241,8 +241,9 @@ func (d *DB) Snapshot() kv.Snapshot {
 		return &snapshot{d: d, err: err}
 	}
 	defer d.leave()
-	version := d.records.Version() // first, so that the snapshot includes it
-	return &snapshot{d: d, s: d.db.NewSnapshot(), version: version}
+	s := &snapshot{d: d}
+	s.version = d.records.Snapshot(func() { s.s = d.db.NewSnapshot() })
+	return s
 }
 
 func (s *snapshot) usable() error {

@@ -132,6 +132,13 @@ func (s Store) Version() Version {
 	return Version(s.cache.visible.Load())
 }
 
+// Snapshot calls open, which opens a snapshot of the store, and returns a version that this snapshot includes.
+func (s Store) Snapshot(open func()) Version {
+	version := s.Version()
+	open()
+	return version
+}
+
 // Get returns a copy of the cached value of a key, or else the result of load, which reads the key in the reader's state.
 func (s Store) Get(key []byte, reader Version, load func() ([]byte, bool, error)) ([]byte, bool, error) {
 	if !s.caches(key) {

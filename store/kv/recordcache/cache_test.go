@@ -173,3 +173,14 @@ func TestKeysWithEqualHashes(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotMissesAWriteRightAfterItsOpening(t *testing.T) {
+	t.Parallel()
+	s := New(64<<10, kvtest.AllKeys{}).NewStore()
+	read(s, "key", "old")
+	version := s.Snapshot(func() { write(s, kv.Operation{Key: []byte("key"), Value: []byte("new")}) })
+	got, _, _ := s.Get([]byte("key"), version, func() ([]byte, bool, error) { return []byte("old"), true, nil })
+	if string(got) != "old" {
+		t.Errorf("the snapshot reads %q", got)
+	}
+}
