@@ -218,8 +218,10 @@ func (p *commitPipeline) sequence() {
 		err := p.group(func(core *Core, wall int64) []ack {
 			var list []*request
 			list, open = p.queue.take(spare)
+			acks := p.order(core, wall, list)
+			clear(list) // or the buffer would keep the transactions of its largest group in memory
 			spare = list
-			return p.order(core, wall, list)
+			return acks
 		})
 		if err != nil {
 			return // close waits for this goroutine before it shuts the pipeline

@@ -70,12 +70,12 @@ func (c *Core) ReadLog(origin clock.Origin, after clock.Time, maxBytes int) (bat
 		return nil, 0, err
 	}
 	defer func() { _ = it.Close() }()
-	var records []codec.LogRecord
-	size := 0
-	for it.Next() && size < maxBytes && len(records) < codec.MaxBatchEntries {
+	buffer := logBuffers.Get().(*logBuffer)
+	defer buffer.release()
+	for it.Next() && len(buffer.data) < maxBytes && len(buffer.records) < codec.MaxBatchEntries {
 		t := clock.Time(binary.BigEndian.Uint64(it.Key()[len(space):]))
-		data := append([]byte(nil), it.Value()...)
-		if len(records) == 0 {
+		data := it.Value()
+		if len(buffer.records) == 0 {
 			prev, _, err := codec.RecordChain(t, data)
 			if err != nil {
 				return nil, 0, corrupt(it.Key(), err)
@@ -90,16 +90,16 @@ func (c *Core) ReadLog(origin clock.Origin, after clock.Time, maxBytes int) (bat
 		if codec.RecordLacksCells(data) {
 			break // as good as trimmed
 		}
-		size += len(data)
-		records = append(records, codec.LogRecord{Time: t, Data: data})
+		buffer.add(t, data)
 	}
 	if err := it.Err(); err != nil {
 		return nil, 0, err
 	}
+	records := buffer.records
 	if len(records) == 0 {
 		return nil, 0, fmt.Errorf("origin %s after %s: %w", origin, after, ErrTrimmed)
 	}
-	batch, err = codec.AppendBatch(make([]byte, 0, size+64), origin, after, records)
+	batch, err = codec.AppendBatch(make([]byte, 0, len(buffer.data)+64), origin, after, records)
 	return batch, records[len(records)-1].Time, err
 }
 

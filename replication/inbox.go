@@ -298,6 +298,9 @@ func (m *Machine) drain() {
 		again = false
 		for _, o := range m.queued {
 			for len(o.queue) > 0 && m.ready(o) && expand(m, o) {
+				if l := o.queue[0]; l.next == 0 { // the rest of a batch usually follows its first entry
+					out = slices.Grow(out, len(l.entries))
+				}
 				out = append(out, m.take(o))
 				again = true
 			}

@@ -14,6 +14,9 @@ const (
 	maxZeroFillBytes = 256 << 10
 )
 
+// zeroBytes is shared by all logs. Unlike Write, WriteAt does not change its data.
+var zeroBytes [maxZeroFillBytes]byte
+
 // zeroFill extends one write-ahead log. An encrypted log has none, because it can only be appended to.
 type zeroFill struct {
 	syncs atomic.Int64
@@ -43,7 +46,7 @@ func (z *zeroFill) extend(log disk.File, end int64) error {
 		z.size = info.Size()
 		return nil
 	}
-	zeros := make([]byte, min(end/4, maxZeroFillBytes))
+	zeros := zeroBytes[:min(end/4, maxZeroFillBytes)]
 	z.size = end + int64(len(zeros))
 	_, err := log.WriteAt(zeros, end)
 	if disk.IsFull(err) {
