@@ -54,21 +54,25 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 func (r *StreamReader) Position() string { return r.position }
 
 // Next waits for a message.
-func (r *StreamReader) Next(ctx context.Context) (StreamMessage, error) {
-	m, _, err := r.show(r.reader.Next(ctx))
-	return m, err
+func (r *StreamReader) Next(ctx context.Context) (out StreamMessage, err error) {
+	m, err := r.reader.Next(ctx)
+	r.show(m, &out)
+	return out, err
 }
 
 // Ready returns the next message if there is one.
-func (r *StreamReader) Ready() (StreamMessage, bool, error) { return r.show(r.reader.TryNext()) }
+func (r *StreamReader) Ready() (out StreamMessage, ok bool, err error) {
+	m, err := r.reader.TryNext()
+	r.show(m, &out)
+	return out, m != nil, err
+}
 
-func (r *StreamReader) show(m *delivery.Message, err error) (StreamMessage, bool, error) {
-	if m == nil {
-		return StreamMessage{}, false, err
+//go:noinline
+func (r *StreamReader) show(m *delivery.Message, out *StreamMessage) {
+	if m != nil {
+		*out = toStreamMessage(m) // if show were inlined, this copy would take stack space in each waiting reader
+		r.position = out.ID
 	}
-	out := toStreamMessage(m)
-	r.position = out.ID
-	return out, true, nil
 }
 
 // Page returns up to limit messages. If there is none, it waits for one, and returns none after wait.

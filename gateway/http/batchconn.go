@@ -71,5 +71,6 @@ func (o batchHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return c, b, err
 	}
 	o.conn.Conn = c
-	return o.conn, bufio.NewReadWriter(b.Reader, bufio.NewWriterSize(o.conn, 1024)), nil
+	b.Writer.Reset(o.conn)
+	return o.conn, b, nil
 }

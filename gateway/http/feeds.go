@@ -90,14 +90,14 @@ func (q *request) followChanges() error {
 	// from here, not from a later now.
 	q.out = appendEvent(append(q.out[:0], ": selvedge\n"...), &api.Message{Token: feed.Token()})
 	return q.sendEvents(f.ctx, func(dst []byte) ([]byte, error) {
-		m, got, err := f.next()
+		got, err := f.next()
 		if err != nil {
 			return dst, err
 		}
 		if !got {
 			return q.appendBeat(f.ctx, dst, feed), nil
 		}
-		return appendEvent(dst, &m), nil
+		return appendEvent(dst, &f.message), nil
 	})
 }
 

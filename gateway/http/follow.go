@@ -33,6 +33,8 @@ type follower[M any] struct {
 	checked       time.Duration   // when the credential was last checked
 	rightsChanged context.Context // ends when any caller's permissions change; nil before the first check
 	wait          waitContext
+	// message is not returned by value, to keep the stacks of idle followers small. Go sizes each new stack by the average of all.
+	message M
 }
 
 // waitContext is the context in which a follower waits. Many messages share one, because creating a context costs more than delivering a message.
@@ -52,41 +54,42 @@ func watch[M any](q *request, feed source[M]) (*follower[M], context.CancelFunc)
 	return f, func() { stop(); f.wait.end(); cancel() }
 }
 
-// next waits for a message. When a heartbeat is due, it returns neither a message nor an error.
-func (f *follower[M]) next() (m M, got bool, err error) {
+// next waits for a message and puts it in f.message. When a heartbeat is due, it reports neither a message nor an error.
+func (f *follower[M]) next() (got bool, err error) {
+	f.message = *new(M) // an idle follower must not keep its last message alive
 	for {
 		if f.rightsChanged == nil || f.rightsChanged.Err() != nil {
 			f.rightsChanged = f.server.service.UntilRightsChange()
 			if err := f.again(f.ctx); err != nil {
-				return m, false, err
+				return false, err
 			}
 		}
 		f.renewWait()
-		if m, err = f.feed.Next(f.wait.ctx); err == nil || f.rightsChanged.Err() == nil {
+		if f.message, err = f.feed.Next(f.wait.ctx); err == nil || f.rightsChanged.Err() == nil {
 			break
 		}
 	}
 	if err != nil && (f.ctx.Err() != nil || f.wait.ctx.Err() == nil) {
-		return m, false, err
+		return false, err
 	}
 	if err := f.api.CheckQueryTime(); err != nil {
-		return m, false, err
+		return false, err
 	}
 	if got = err == nil; got {
 		if err := f.server.service.CheckRightsUnchanged(&f.call); err != nil {
-			return m, false, cmp.Or(f.again(f.ctx), err) // a revoked credential is the better explanation
+			return false, cmp.Or(f.again(f.ctx), err) // a revoked credential is the better explanation
 		}
 		if err := api.CheckEgress(&f.call); err != nil {
-			return m, false, err
+			return false, err
 		}
 	}
 	if now := f.server.service.Monotonic(); !got || now-f.checked >= recheckInterval {
 		if err := f.again(f.ctx); err != nil {
-			return m, false, err
+			return false, err
 		}
 		f.checked = now
 	}
-	return m, got, nil
+	return got, nil
 }
 
 // renewWait makes sure that the wait context has at least half of its time left.
@@ -179,14 +182,14 @@ func serveSocket[M any](f *follower[M], first []byte, appendMessage func(dst []b
 				return nil
 			}
 		}
-		m, got, err := f.next()
+		got, err := f.next()
 		if err != nil {
 			return q.endSocket(socket, err)
 		}
 		if !got {
 			r.ping(f.ctx)
 		}
-		if q.out = appendMessage(q.out[:0], &m, got); heartbeats && !got && len(q.out) == 0 {
+		if q.out = appendMessage(q.out[:0], &f.message, got); heartbeats && !got && len(q.out) == 0 {
 			q.out = append(q.out, "{}"...)
 		}
 		text = q.out
@@ -200,7 +203,8 @@ type smallBufferWriter struct{ http.ResponseWriter }
 func (l smallBufferWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	c, b, err := http.NewResponseController(l.ResponseWriter).Hijack()
 	if err == nil && b.Reader.Buffered() == 0 {
-		b = bufio.NewReadWriter(bufio.NewReaderSize(c, 256), bufio.NewWriterSize(c, 1024))
+		// net/http points to this reader and writer until the handler returns, so only overwriting them frees their buffers.
+		*b.Reader, *b.Writer = *bufio.NewReaderSize(c, 256), *bufio.NewWriterSize(c, 1024)
 	}
 	return c, b, err
 }

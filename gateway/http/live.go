@@ -21,14 +21,14 @@ func (q *request) followQuery() error {
 	}
 	q.out = appendResult(q.out[:0], &first)
 	return q.sendEvents(f.ctx, func(dst []byte) ([]byte, error) {
-		m, got, err := f.next()
+		got, err := f.next()
 		if err != nil {
 			return dst, err
 		}
 		if !got {
 			return append(dst, ": heartbeat\n\n"...), nil
 		}
-		return appendResult(dst, &m), nil
+		return appendResult(dst, &f.message), nil
 	})
 }
 

@@ -88,7 +88,8 @@ func (q *request) enterRoom() error {
 // serveRoom sends the room's messages to a guest until the connection ends or one of the guest's frames is refused.
 func (q *request) serveRoom(f *follower[[]byte], r *socketClient, heartbeats bool) error {
 	for {
-		text, got, err := f.next()
+		got, err := f.next()
+		text := f.message
 		switch {
 		case err != nil:
 			return err

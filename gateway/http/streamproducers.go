@@ -64,12 +64,12 @@ func (q *request) publishBySocket() error {
 		}
 	})
 	for {
-		first, got, err := f.next()
+		got, err := f.next()
 		switch {
 		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit):
 			return nil
 		case err == nil && got:
-			err = q.publishAll(f.ctx, r, takeBatch(first, frames))
+			err = q.publishAll(f.ctx, r, takeBatch(f.message, frames))
 		case err == nil:
 			r.ping(f.ctx)
 		}

@@ -187,7 +187,7 @@ func acknowledge(k *api.StreamConsumer, text []byte) error {
 // deliver sends messages until the connection ends, which is not an error.
 func deliver(f *follower[api.StreamMessage], r *socketClient) error {
 	for {
-		m, got, err := f.next()
+		got, err := f.next()
 		switch {
 		case f.ctx.Err() != nil && !f.server.stopped(f.api.Visit):
 			return nil
@@ -196,7 +196,7 @@ func deliver(f *follower[api.StreamMessage], r *socketClient) error {
 		case !got:
 			r.ping(f.ctx)
 		default:
-			if err := f.sendFrame(f.ctx, r, socketMessage(&m)); err != nil {
+			if err := f.sendFrame(f.ctx, r, socketMessage(&f.message)); err != nil {
 				return nil
 			}
 		}
