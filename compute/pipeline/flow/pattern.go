@@ -40,6 +40,9 @@ func (o *pattern) take(stage int, row []value.Value, m eventMeta) {
 	if !ok {
 		return
 	}
+	if waiting, _ := o.head(list); waiting == 0 { // the usual case, which should not allocate
+		return
+	}
 	o.each(bytes.Clone(list), func(p *partialMatch) {
 		switch {
 		case o.q.cannotComplete(p, stage, m.Time):
@@ -60,7 +63,7 @@ func (o *pattern) take(stage int, row []value.Value, m eventMeta) {
 
 // begin offers a row to the first stage.
 func (o *pattern) begin(row []value.Value, m eventMeta) {
-	canBegin := o.canBegin(func(p *partialMatch) {
+	canBegin := o.q.Pattern.Every || o.canBegin(func(p *partialMatch) {
 		if o.q.cannotComplete(p, p.stage, m.Time) {
 			o.drop(p)
 		}
