@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -318,9 +319,15 @@ func BenchmarkTumblingWindowOf10000Keys(b *testing.B) {
 	benchmark(b, `CREATE STREAM s (k STRING, v DOUBLE); INSERT INTO out SELECT k, avg(v) AS v, count() AS n FROM s WINDOW TUMBLING_TIME(5 sec) GROUP BY k;`)
 }
 
-// benchmark runs steps of 5,000 events, with the state after each, as at a location.
+// benchmark runs steps of 5,000 events, and commits the changed cells after each, as a location does, but to memory.
 func benchmark(b *testing.B, text string) {
-	r := compile(b, text).New()
+	var stored state.Memory
+	table := state.NewTable(state.NewCache(state.DefaultCacheBytes), 0)
+	table.Begin(&stored)
+	r, err := compile(b, text).Open(table, nil)
+	if err != nil {
+		b.Fatal(err)
+	}
 	events := make([]flow.Event, 10_000)
 	for n := range events {
 		events[n].Origin, events[n].Payload = 1, fmt.Appendf(nil, `{"k": "machine-%d", "v": %v}`, n, float64(n%1000)/8)
@@ -332,10 +339,16 @@ func benchmark(b *testing.B, text string) {
 			part[i].At = at + int64(i/150)
 		}
 		at += int64(len(part) / 150)
-		if out := r.Do(&flow.Step{Events: part, Now: at}); len(out.Faults) > 0 {
-			b.Fatal(out.Faults[0].Err)
+		for rest := part; len(rest) > 0; {
+			out := r.Do(&flow.Step{Events: rest, Now: at})
+			if len(out.Faults) > 0 {
+				b.Fatal(out.Faults[0].Err)
+			}
+			r.Header()
+			stored.Apply(table.Changes())
+			table.Committed()
+			rest = rest[out.Taken:]
 		}
-		r.State()
 		done += len(part)
 	}
 	b.ReportMetric(float64(done)/b.Elapsed().Seconds(), "events/s")
