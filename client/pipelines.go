@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 )
@@ -65,11 +66,19 @@ func (c *Client) Pipeline(ctx context.Context, name string) (Pipeline, error) {
 
 // StopPipeline pauses a pipeline. Its messages wait until it is deployed again.
 func (c *Client) StopPipeline(ctx context.Context, name string) (Pipeline, error) {
-	p, err := c.Pipeline(ctx, name)
-	if err != nil {
+	put := func(body map[string]any) (Pipeline, error) {
+		return c.pipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe, body: body})
+	}
+	p, err := put(map[string]any{"active": false})
+	var refusal *Error
+	if !errors.As(err, &refusal) || refusal.ErrorNum != NumBadParameter {
 		return p, err
 	}
-	return c.pipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe, body: map[string]any{"text": p.Text, "active": false}})
+	// An older server requires the program. Sending it back can revert a concurrent deployment.
+	if p, err = c.Pipeline(ctx, name); err != nil {
+		return p, err
+	}
+	return put(map[string]any{"text": p.Text, "active": false})
 }
 
 // DeployPipeline creates a pipeline or replaces its program.

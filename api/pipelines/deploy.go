@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Limits of pipelines.
@@ -110,6 +111,31 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	info, err := p.Get(ctx, c, r.Name)
 	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d))
 	return info, err
+}
+
+// Stop pauses a pipeline until it is deployed again.
+func (p Verbs) Stop(ctx context.Context, c *api.Call, name string) (Info, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return Info{}, err
+	}
+	if _, err := findPipeline(c, name); err != nil {
+		return Info{}, err
+	}
+	return p.setField(ctx, c, name, value.Member{Name: "stopped", Value: value.Bool(true)})
+}
+
+// setField writes only one field of a stored definition, so it cannot revert the program of a concurrent deployment.
+func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field value.Member) (Info, error) {
+	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(field))
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}})
+	if fabric.CodeOf(err) == fabric.NotFound {
+		return Info{}, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
+	}
+	if err != nil {
+		return Info{}, api.AsError(err)
+	}
+	c.Observe(receipt.Vector)
+	return p.Get(ctx, c, name)
 }
 
 // checkPipeline compiles a program, and checks what does not depend on the stored pipelines.

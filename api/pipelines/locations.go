@@ -31,16 +31,7 @@ func (p Verbs) Move(ctx context.Context, c *api.Call, name string, locations []s
 	if err := d.CheckLocations(); err != nil {
 		return Info{}, err
 	}
-	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(value.Member{Name: "locations", Value: value.String(d.Locations)}))
-	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}})
-	if fabric.CodeOf(err) == fabric.NotFound {
-		return Info{}, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
-	}
-	if err != nil {
-		return Info{}, api.AsError(err)
-	}
-	c.Observe(receipt.Vector)
-	info, err := p.Get(ctx, c, name)
+	info, err := p.setField(ctx, c, name, value.Member{Name: "locations", Value: value.String(d.Locations)})
 	info.Warnings = localInputWarnings(c.Fabric, d)
 	return info, err
 }

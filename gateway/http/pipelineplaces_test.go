@@ -41,3 +41,22 @@ func TestTrialsOfCollections(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestStopKeepsTheProgram(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const path, program, stop = base + "/pipelines/p", "CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;", `{"active":false}`
+	w.bad(404, 30080, "PUT", path, stop)
+	for _, request := range [][3]string{{"PUT", path, stop}, {"PATCH", base + "/streamapps/p/active?active=false", ""}} {
+		if got := w.good(200, "PUT", path, `{"text":"`+program+`"}`); !field(t, got, "result.active").Bool() {
+			t.Errorf("deployed: %s", got)
+		}
+		w.good(200, request[0], request[1], request[2])
+		if got := w.good(200, "GET", path, ""); field(t, got, "result.active").Bool() || field(t, got, "result.text").Str() != program {
+			t.Errorf("stopped by %s: %s", request[0], got)
+		}
+	}
+	w.bad(400, 10, "PUT", path, `{"active":false,"locations":[]}`)
+	w.bad(400, 10, "PUT", path, `{"active":true}`)
+	w.bad(403, 11, "PUT", path, stop, w.caller("writer", `{"fabric":["read","write"]}`)...)
+}

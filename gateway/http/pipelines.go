@@ -51,11 +51,20 @@ func (q *request) deployPipeline() error {
 		return err
 	}
 	f := object(body)
-	r := pipelines.DeployRequest{Name: q.path.at(1), Text: f.want("text"), Active: f.flag("active", true), Locations: f.texts("locations"), Restart: f.flagOr("restart")}
-	if f.err != nil {
-		return f.err
+	r := pipelines.DeployRequest{Name: q.path.at(1), Active: f.flag("active", true), Locations: f.texts("locations"), Restart: f.flagOr("restart")}
+	onlyStops := f.err == nil && !r.Active && len(body.Members()) == 1
+	if !onlyStops {
+		r.Text = f.want("text")
 	}
-	p, err := q.pipelines().Deploy(q.ctx, &q.call, r)
+	var p pipelines.Info
+	switch {
+	case f.err != nil:
+		return f.err
+	case onlyStops:
+		p, err = q.pipelines().Stop(q.ctx, &q.call, r.Name)
+	default:
+		p, err = q.pipelines().Deploy(q.ctx, &q.call, r)
+	}
 	if err != nil {
 		return err
 	}

@@ -109,6 +109,9 @@ func (q *request) activateStreamApp() error {
 	if err != nil {
 		return err
 	}
+	if !active {
+		return q.appOf(q.pipelines().Stop(q.ctx, &q.call, p.Name))
+	}
 	return q.appOf(q.pipelines().Deploy(q.ctx, &q.call, pipelines.DeployRequest{Name: p.Name, Text: p.Text, Active: active}))
 }
 
