@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -239,4 +240,34 @@ func BenchmarkCachedToken(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+// interruptedContext runs a function when a callee reads a value, as a commit does at its start.
+type interruptedContext struct {
+	context.Context
+	interrupt func()
+}
+
+func (c interruptedContext) Value(key any) any {
+	c.interrupt()
+	return c.Context.Value(key)
+}
+
+func TestDropIssuerDuringAFetchLeavesNoKeys(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(l *location) {
+		ctx := l.t.Context()
+		current, err := l.snapshotOf(l.fabric)
+		l.must(err)
+		ring := current.find("a").ring
+		l.provider.Key.Add(1)
+		keys, err := ring.download(ctx)
+		l.must(err)
+		drop := sync.OnceFunc(func() { l.must(DropIssuer(ctx, l.fabric, "a")) })
+		ring.save(interruptedContext{ctx, drop}, l.fabric, keys)
+		drop()
+		if _, found, err := l.fabric.Get(ctx, reserved.EndUsers, keysPrefix+"a"); found || err != nil {
+			l.t.Errorf("the keys remain: %t, %v", found, err)
+		}
+	})
 }

@@ -151,13 +151,15 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 
 // DropIssuer removes an issuer with its keys.
 func DropIssuer(ctx context.Context, f *fabric.Fabric, name string) error {
-	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, reserved.EndUsers, issuerPrefix+name, value.Null())}
-	if _, found, err := f.Get(ctx, reserved.EndUsers, keysPrefix+name); err == nil && found {
-		writes = append(writes, fabric.NewWrite(fabric.Remove, reserved.EndUsers, keysPrefix+name, value.Null()))
-	}
+	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, reserved.EndUsers, issuerPrefix+name, value.Null()), keysRemoval(name)}
 	_, err := f.Commit(ctx, fabric.Transaction{Writes: writes})
 	if code := fabric.CodeOf(err); code == fabric.NotFound || code == fabric.CollectionNotFound || code == fabric.BadKey {
 		return errcode.Fail(errcode.IssuerNotFound, "%.80q", name)
 	}
 	return err
+}
+
+// keysRemoval returns the write that removes the stored keys of an issuer, if it has any.
+func keysRemoval(name string) fabric.Write {
+	return fabric.Write{Op: fabric.Remove, Collection: reserved.EndUsers, Key: keysPrefix + name, IgnoreAbsent: true}
 }

@@ -191,5 +191,13 @@ func (k *keyRing) save(ctx context.Context, f *fabric.Fabric, keys *issuer.Keys)
 	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, keysPrefix+k.name, versioned("cache", value.String(jsonText(record))))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		cfg.Log.Debug("the keys of a token issuer were not stored", "fabric", f.Name(), "issuer", k.name, "error", err)
+		return
+	}
+	_, exists, err := f.Get(ctx, reserved.EndUsers, issuerPrefix+k.name)
+	if err == nil && !exists { // DropIssuer may have committed before the keys did
+		_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{keysRemoval(k.name)}})
+	}
+	if err != nil {
+		cfg.Log.Debug("the keys of a dropped token issuer may remain stored", "fabric", f.Name(), "issuer", k.name, "error", err)
 	}
 }
