@@ -258,7 +258,7 @@ func (ss *Streams) expiryCandidate(coll *schema.Collection, xkey []byte) (key st
 }
 
 // expiryEventsRound commits one batch of removals of expired documents. A later round retries a failure.
-func expiryEventsRound(ctx context.Context, f *Fabric) (more bool) {
+func expiryEventsRound(ctx context.Context, f *Fabric, failures *upkeepFailures) (more bool) {
 	if f.Failure() != nil {
 		return false
 	}
@@ -268,5 +268,6 @@ func expiryEventsRound(ctx context.Context, f *Fabric) (more bool) {
 	if err == nil && len(writes) > 0 {
 		_, err = f.Commit(ctx, Transaction{Writes: writes})
 	}
+	failures.report(ctx, "removing expired documents", err)
 	return more && f.pipeline.latch(err) == nil
 }

@@ -104,7 +104,7 @@ func (d *writing) removeOrphan() {
 }
 
 // orphansRound commits one batch of orphan removals. The next round retries a failure.
-func orphansRound(ctx context.Context, f *Fabric) (more bool) {
+func orphansRound(ctx context.Context, f *Fabric, failures *upkeepFailures) (more bool) {
 	if f.Failure() != nil {
 		return false
 	}
@@ -114,5 +114,6 @@ func orphansRound(ctx context.Context, f *Fabric) (more bool) {
 	if err == nil && len(writes) > 0 {
 		_, err = f.Commit(ctx, Transaction{Writes: writes})
 	}
+	failures.report(ctx, "removing orphans", err)
 	return more && f.pipeline.latch(err) == nil
 }

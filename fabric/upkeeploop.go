@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -19,6 +20,7 @@ const (
 // because no peer waits for its vouched time (the time up to which its log is complete) and the next commit renews the ceiling itself.
 func (f *Fabric) upkeepLoop(ctx context.Context) {
 	defer f.Admission.throttle.Release()
+	failures := &upkeepFailures{cfg: &f.cfg}
 	for round := 0; ; round++ {
 		interval := time.Duration(0)
 		if round > 0 {
@@ -38,9 +40,25 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 			more = f.upkeepRound(renew)
 			more = f.pointsRound() || more
 			more = activateRound(ctx, f) || more
-			more = orphansRound(ctx, f) || more
-			more = expiryEventsRound(ctx, f) || more
+			more = orphansRound(ctx, f, failures) || more
+			more = expiryEventsRound(ctx, f, failures) || more
 		}
+	}
+}
+
+// upkeepFailures limits the calls of Options.OnUpkeepError, because a lasting failure recurs in every round.
+type upkeepFailures struct {
+	cfg        *Config
+	quietUntil time.Duration // on the monotonic clock
+}
+
+func (u *upkeepFailures) report(ctx context.Context, task string, err error) {
+	if err == nil || ctx.Err() != nil || u.cfg.Options.OnUpkeepError == nil {
+		return
+	}
+	if now := u.cfg.Env.Clock.Monotonic(); u.quietUntil == 0 || now >= u.quietUntil {
+		u.quietUntil = now + time.Minute
+		u.cfg.Options.OnUpkeepError(fmt.Errorf("%s: %w", task, err))
 	}
 }
 
