@@ -156,6 +156,14 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, subject 
 	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, subject, l))
 }
 
+// LevelWarnings warns of a level that looks like a grant but is only an upper bound.
+func LevelWarnings(subject Subject, l Level) []string {
+	if subject.Fabric != access.Default || subject.Kind == "" || l == access.NoAccess || l == "" {
+		return nil
+	}
+	return []string{`a level on a resource of the fabric "*" only lowers access: to grant access, set the level in a named fabric`}
+}
+
 // Billing returns the access level of a user or API key to bills.
 func (v Verbs) Billing(_ context.Context, c *api.Call, h api.Holder) (Level, error) {
 	if err := v.service.RequireOwnerOrRoot(c, h); err != nil {

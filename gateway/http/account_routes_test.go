@@ -321,3 +321,18 @@ func TestOpenForThisMachineOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestLevelOnResourcesOfAllFabricsWarns(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.caller("ann", `{"fabric":["read"]}`)
+	for _, c := range []struct {
+		subject, level string
+		warns          bool
+	}{{"*/collection/c", "rw", true}, {"*/stream/*", "ro", true}, {"*/collection/c", "none", false}, {"*", "ro", false}, {"_system/stream/s", "rw", false}} {
+		got := w.good(200, "PUT", base+"/user/ann/database/"+c.subject, `{"grant":"`+c.level+`"}`)
+		if _, warned := got.Get("warnings"); warned != c.warns {
+			t.Errorf("%s on %s: %s", c.level, c.subject, got)
+		}
+	}
+}

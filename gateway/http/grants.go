@@ -96,7 +96,7 @@ func (q *request) setLevel() error {
 	if err := roles.Of(q.server.service).SetLevel(q.ctx, &q.call, q.holder(), subject, l); err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, str(levelName(subject), string(l)))
+	return q.ok(http.StatusOK, append(warningsMember(roles.LevelWarnings(subject, l)), str(levelName(subject), string(l)))...)
 }
 
 // clearLevel answers DELETE /user/NAME/database/FABRIC and what is below it.

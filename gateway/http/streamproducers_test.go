@@ -63,3 +63,17 @@ func TestProducerFrameMembers(t *testing.T) {
 		t.Error("an unreadable due is accepted")
 	}
 }
+
+func TestUnreadableEventTimeWarns(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", base+"/streams/s", "")
+	producer := w.socket(w.listen(), "producer/persistent/demo/c8global._system/s?")
+	for eventTime, want := range map[string]bool{`"yesterday"`: true, `5`: false, `null`: false} {
+		tell(t, producer, `{"payload":"YQ==","eventTime":`+eventTime+`}`)
+		got := hear(t, producer)
+		if _, warned := got.Get("warnings"); warned != want || field(t, got, "result").Str() != "ok" {
+			t.Errorf("eventTime %s: %s", eventTime, got)
+		}
+	}
+}
