@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/client"
 )
 
@@ -51,7 +52,9 @@ func (a *app) auditCommand() *cobra.Command {
 // audit prints entries. With follow it opens the feed first, so that it misses none, and
 // repeats an entry whose count has grown.
 func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, follow bool) error {
-	since, until := auditKeyBound(q.Since), auditKeyBound(q.Until)
+	now := time.Now().UnixMilli()
+	since, _ := audit.ParseBound("since", q.Since, now) // the server reports an invalid bound
+	until, _ := audit.ParseBound("until", q.Until, now)
 	feed := c.Changes(client.FeedConfig{Collection: client.AuditCollection})
 	defer func() { _ = feed.Close() }()
 	if follow {
@@ -102,22 +105,6 @@ func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, 
 		}
 	}
 	return nil
-}
-
-// auditKeyBound converts --since or --until to a bound on the keys of entries, which begin with
-// Unix milliseconds. It mirrors ParseBound of api/audit, with which the server validates the text.
-func auditKeyBound(text string) string {
-	ms, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		if at, err := time.Parse(time.RFC3339, text); err == nil {
-			ms = at.UnixMilli()
-		} else if ago, err := time.ParseDuration(text); err == nil {
-			ms = time.Now().Add(-ago).UnixMilli()
-		} else {
-			return text // empty, or the key of an entry
-		}
-	}
-	return fmt.Sprintf("%013d", max(ms, 0))
 }
 
 // showEntry writes one line.
