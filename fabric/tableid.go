@@ -32,9 +32,12 @@ const (
 	ownedByRun          = 'x' // a run lasts as long as a Core
 )
 
-// SubscriptionTable names a replicated table of a global subscription, which all locations share. declarationKey is its SubscriptionKey.
-// Any of its partitions may write the table, so that one can continue with the state of another; the caller ensures that only one
-// does at a time. The table is deleted after the subscription is removed or moved, or its stream is dropped.
+// SubscriptionTable names a replicated table that belongs to a global subscription. declarationKey is the result of SubscriptionKey.
+//
+// Every partition of the subscription may write the table, which lets a partition take over another's state. The caller must
+// ensure that there is only one writer at a time.
+//
+// The table is deleted after the subscription is removed or moved, or its stream is dropped.
 func SubscriptionTable(declarationKey, id, name string) TableID {
 	return TableID{name, layout.ReplicatedScope, tableOwner{ownedBySubscription, declarationKey, id}}
 }

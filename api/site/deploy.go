@@ -166,7 +166,7 @@ func (d *deploy) commit(ctx context.Context) error {
 	}
 	f := d.old.fabric
 	if self, _ := f.Membership(); uint32(self) != d.head.Origin {
-		return errcode.Fail(errcode.ReadOnly, "this location joined the fabric anew during the deploy: repeat the request")
+		return errcode.Fail(errcode.ReadOnly, "this location rejoined the fabric during the deploy: repeat the request")
 	}
 	_, err := f.Commit(ctx, fabric.Transaction{Writes: d.batch, Certain: true}) // a commit with an unknown outcome could land during the next deploy
 	d.batch, d.batchBytes = nil, 0

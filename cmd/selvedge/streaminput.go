@@ -100,8 +100,10 @@ func (b *lineBatcher) scan() error {
 	return lines.Err()
 }
 
-// Read reads the input, and flushes the batch if it becomes due meanwhile. A read of the standard input cannot be cancelled,
-// so it runs in a goroutine with its own buffer, which Read abandons at an interrupt or a failed flush.
+// Read waits for input. If the batch becomes due during the wait, Read flushes it.
+//
+// An interrupt or a failed flush must end the wait, but a read of standard input cannot be cancelled. So a goroutine does the
+// reading. It has its own buffer, because it may outlive the call.
 func (b *lineBatcher) Read(p []byte) (int, error) {
 	select {
 	case <-b.interrupt:

@@ -39,8 +39,8 @@ const NeverIdle = -1
 // NeedsCells reports whether the program uses anything that versions without state tables cannot read.
 func (p *Program) NeedsCells() bool { return p.extended || p.UsesConnectors() }
 
-// CheckNew returns an error for a program that must not run or be newly deployed: one with a clause that has no effect.
-// Read accepts such a program, so that one which an earlier version stored can be described, replaced and dropped.
+// CheckNew returns an error if the program has a clause without effect. Such a program must not be deployed or run.
+// Earlier versions stored such programs, so Read still accepts them: users must be able to view, replace and drop them.
 func (p *Program) CheckNew() error { return p.ignoredClause }
 
 // Script is a function in JavaScript that a program declares. Its body reads the arguments from the array data.
