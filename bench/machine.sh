@@ -16,3 +16,9 @@ machine() {
 		"$(stat -f -c %T "$disk")" "$(df --output=source "$disk" | tail -1)" "$("$go" env GOVERSION)" \
 		"${BENCH_COMMIT:-$(measured_commit)}" "$(cut -d' ' -f1-3 /proc/loadavg)"
 }
+
+# processor_ticks prints all processor time since the boot, and the steal time in it: what the host gave to other virtual machines.
+processor_ticks() { awk '$1 == "cpu" { printf "%.0f %s\n", $2 + $3 + $4 + $5 + $6 + $7 + $8 + $9, $9 }' /proc/stat; }
+
+# steal_since TICKS: the steal time in percent since an earlier output of processor_ticks.
+steal_since() { echo "$1 $(processor_ticks)" | awk '{ printf "%.0f\n", ($3 > $1 ? 100 * ($4 - $2) / ($3 - $1) : 0) }'; }

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -36,7 +37,7 @@ func (n runNotes) line() string {
 	if len(facts) == 0 {
 		return ""
 	}
-	return "Run: " + strings.Join(facts, "; ") + "." + n.lengths() + "\n\n"
+	return "Run: " + strings.Join(facts, "; ") + "." + n.lengths() + n.stealWarning() + "\n\n"
 }
 
 // lengths returns the "Lengths:" line: the rounds, durations and data sizes, each with the parts of the run that used them.
@@ -50,4 +51,20 @@ func (n runNotes) lengths() string {
 		return ""
 	}
 	return "\nLengths: " + strings.Join(groups, "; ") + "."
+}
+
+const maxStealPercent = 5
+
+// stealWarning names the parts during which the host withheld much processor time. Their latencies mostly measure the host's pauses.
+func (n runNotes) stealWarning() string {
+	var parts []string
+	for _, notes := range n {
+		if percent, err := strconv.Atoi(notes["steal"]); err == nil && percent > maxStealPercent {
+			parts = append(parts, notes["steal"]+" % (`"+notes["part"]+"`)")
+		}
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "\n**Steal time makes these parts unreliable:** " + strings.Join(parts, ", ") + "."
 }

@@ -12,6 +12,8 @@ func TestReportNamesEveryCommitAndLength(t *testing.T) {
 {"name":"machine","notes":{"part":"insert","lengths":"3 × 5 s"}}
 {"name":"machine","notes":{"Selvedge":"def","load before":"2.0"}}
 {"name":"machine","notes":{"part":"ycsb","lengths":"3 × 5 s"}}
+{"name":"machine","notes":{"part":"insert","steal":"5"}}
+{"name":"machine","notes":{"part":"ycsb","steal":"27"}}
 {"name":"selvedge-go-ycsb-a","figures":{"per_second":900,"server_cpu_us":30,"client_cpu_us":20}}
 {"name":"mongodb-go-ycsb-a","figures":{"per_second":1000}}
 {"name":"apply","figures":{"ratio":0.6}}
@@ -21,6 +23,7 @@ func TestReportNamesEveryCommitAndLength(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"Run: commit abc and def; load average before the run 0.1.\nLengths: 3 × 5 s (`insert`, `ycsb`).\n",
+		"unreliable:** 27 % (`ycsb`).\n",
 		"| 0.90 x |  | 1.50, **below the floor of 1** |", "| 0.60 x |  | 0.40, missed |", "| YCSB A | 900 /s; server 30 µs; client 20 µs |"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in\n%s", want, out)

@@ -48,11 +48,12 @@ build() {
 
 # run_part PART: a part that fails leaves its figures in PART.partial, which no table shows.
 run_part() {
-	local part=$1 began=$SECONDS status
+	local part=$1 began=$SECONDS status ticks steal
 	echo "== $part"
 	sync -f "${BENCH_DIR:-/var/tmp}" # the writes and deletions of earlier parts would delay its syncs
 	export RESULTS=$kept/$part.partial
 	machine >"$RESULTS"
+	ticks=$(processor_ticks)
 	# Within a condition, bash would ignore errors in the whole part.
 	set +e
 	(
@@ -63,7 +64,9 @@ run_part() {
 	)
 	status=$?
 	set -e
-	times+=("$part: $((SECONDS - began)) s")
+	steal=$(steal_since "$ticks")
+	printf '{"name":"machine","notes":{"part":"%s","steal":"%s"}}\n' "$part" "$steal" >>"$RESULTS"
+	times+=("$part: $((SECONDS - began)) s, $steal % steal time")
 	if [ "$status" = 0 ]; then
 		mv "$RESULTS" "$kept/$part.jsonl"
 	else
