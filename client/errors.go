@@ -34,16 +34,6 @@ const (
 	codeWriteConflict   = "write-conflict"
 )
 
-// Numbers of further errors with which the promises of a collection refuse a write.
-const (
-	numUpgradeNeeded   = 30021
-	numInvariantBroken = 30022
-	numOutOfBounds     = 30028
-	numNotRaised       = 30041
-	numSealed          = 30042
-	numPromisePending  = 30043
-)
-
 // Error is a refusal by the server.
 type Error struct {
 	// Status is the HTTP status, of the item where the error is an item's.

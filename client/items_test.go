@@ -2,7 +2,6 @@ package client
 
 import (
 	"encoding/json"
-	"fmt"
 	"reflect"
 	"testing"
 
@@ -30,18 +29,6 @@ func TestItemsAreReadAsEncodingJSONReadsThem(t *testing.T) {
 		}
 		if _, ok := plainItems(text); ok != fast {
 			t.Errorf("%s: read by the fast path: %t", text, ok)
-		}
-	}
-}
-
-func TestStatusOfItemsThatAPromiseRefuses(t *testing.T) {
-	t.Parallel()
-	for status, numbers := range map[int][]int{409: {30021, 30022, 30025, 30026, 30028, 30041, 30042}, 503: {30020, 30029, 30043}} {
-		for _, number := range numbers {
-			var item Item
-			if err := json.Unmarshal(fmt.Appendf(nil, `{"error":true,"errorNum":%d}`, number), &item); err != nil || item.Err.Status != status {
-				t.Errorf("%v, %v; want status %d", item.Err, err, status)
-			}
 		}
 	}
 }

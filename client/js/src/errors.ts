@@ -80,7 +80,6 @@ export function refusal(status: number, body: string | object, retryAfter: strin
 
 /** The items of a bulk call carry a number and no status. */
 const statusOf: Record<number, number> = { 30: 503, 1004: 503, 1200: 409, 1202: 404, 1203: 404, 1210: 409, 30001: 503, 30004: 504,
-  30021: 409, 30022: 409, 30025: 409, 30026: 409, 30028: 409, 30041: 409, 30042: 409,
   30150: 404, 30153: 421, 30154: 503, 30155: 503, 30156: 308, 30157: 410 }
 
 export function refused(item: { errorNum?: number }): SelvedgeError {
