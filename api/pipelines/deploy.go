@@ -127,7 +127,7 @@ func (p Verbs) Stop(ctx context.Context, c *api.Call, name string) (Info, error)
 // setField writes only one field of a stored definition, so it cannot revert the program of a concurrent deployment.
 func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field value.Member) (Info, error) {
 	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(field))
-	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}})
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return Info{}, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
 	}
