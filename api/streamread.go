@@ -67,10 +67,12 @@ func (r *StreamReader) Ready() (out StreamMessage, ok bool, err error) {
 	return out, m != nil, err
 }
 
+// show converts a message and advances the position. If it were inlined, its copy would take stack space in each waiting reader.
+//
 //go:noinline
 func (r *StreamReader) show(m *delivery.Message, out *StreamMessage) {
 	if m != nil {
-		*out = toStreamMessage(m) // if show were inlined, this copy would take stack space in each waiting reader
+		*out = toStreamMessage(m)
 		r.position = out.ID
 	}
 }

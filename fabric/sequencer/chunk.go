@@ -21,6 +21,7 @@ func (k *chunk) successor() chunk {
 	return chunk{make([]chunkEntry, 0, chunkKeys), make([]byte, 0, len(k.keys)+len(k.keys)/8)}
 }
 
+// add stores at most wholeKey bytes of the key, and marks a longer one as cut.
 func (k *chunk) add(c change) {
 	length := min(len(c.key), wholeKey)
 	k.entries = append(k.entries, chunkEntry{c.number, c.collection, uint32(len(k.keys)), uint16(length), length < len(c.key)})

@@ -33,7 +33,7 @@ type follower[M any] struct {
 	checked       time.Duration   // when the credential was last checked
 	rightsChanged context.Context // ends when any caller's permissions change; nil before the first check
 	wait          waitContext
-	// message is not returned by value, to keep the stacks of idle followers small. Go sizes each new stack by the average of all.
+	// message is the result of next, valid until the following call. It is a field to keep the stacks of idle followers small.
 	message M
 }
 

@@ -96,6 +96,7 @@ func (q *request) setLevel() error {
 	if err := roles.Of(q.server.service).SetLevel(q.ctx, &q.call, q.holder(), subject, l); err != nil {
 		return err
 	}
+	// The level comes last, so that it wins if its resource is named "warnings".
 	return q.ok(http.StatusOK, append(warningsMember(roles.LevelWarnings(subject, l)), str(levelName(subject), string(l)))...)
 }
 

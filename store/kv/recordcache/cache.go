@@ -133,6 +133,7 @@ func (s Store) Version() Version {
 }
 
 // Snapshot calls open, which opens a snapshot of the store, and returns a version that this snapshot includes.
+// It reads the version first, because a later one could include writes that the snapshot lacks.
 func (s Store) Snapshot(open func()) Version {
 	version := s.Version()
 	open()
