@@ -1,5 +1,5 @@
 import type { Authorization } from './credentials.js'
-import { FunctionError, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
+import { FunctionError, keepDoubt, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
 import type { Reply } from './frames.js'
 import { backoff, Locations, pause, usable } from './locations.js'
 import type { Multiplexer, Outgoing } from './multiplex.js'
@@ -63,6 +63,8 @@ export interface Call {
   as?: string | undefined
   /** The location that may have applied the write. All further tries go there. */
   held?: string | undefined
+  /** Some try may have applied the write. */
+  inDoubt?: boolean
   ownKey?: boolean
   /** When the first try began, by `performance.now()`. */
   began?: number
@@ -153,6 +155,7 @@ export class Core {
         const text = await member.retry(call, () => member.onceForText(call))
         return (text ? JSON.parse(text) : undefined) as T
       } catch (error) {
+        if (call.inDoubt) keepDoubt(error)
         if (!outsideRegion(error) || call.held || this.settings.bound) throw error
         if (detours >= (call.path === asked ? 1 : maxDetours)) throw error
         if (call.anonymous) { // it may not list the regions
@@ -211,8 +214,13 @@ export class Core {
       this.hold(call)
       if (!await this.pauseBeforeRetry(call, backoff(attempt))) break
       const again = await once().catch(() => items)
-      items = items.map((item, i) => (item instanceof SelvedgeError ? again[i] ?? item : item))
+      items = items.map((item, i) => {
+        if (!(item instanceof SelvedgeError)) return item
+        if (item.inDoubt) keepDoubt(again[i])
+        return again[i] ?? item
+      })
     }
+    if (call.inDoubt) items.forEach(keepDoubt)
     return items
   }
 
@@ -235,6 +243,7 @@ export class Core {
         return await once()
       } catch (error) {
         if (!(error instanceof SelvedgeError) || error instanceof FunctionError) throw error
+        call.inDoubt ||= error.inDoubt
         if (error.status === 401 && !call.anonymous && !renewed && this.authorization.expired(call.as)) {
           renewed = true
           continue

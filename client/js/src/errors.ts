@@ -121,3 +121,9 @@ const undecidedNumbers = [30, 1004, 30001, 30004]
 export function undecided(item: unknown): item is SelvedgeError {
   return item instanceof SelvedgeError && (undecidedNumbers.includes(item.number) || item.code === 'write-conflict')
 }
+
+/** keepDoubt marks the error of a retry whose earlier try may have written. Only a refusal of the write's content proves that it has not. */
+export function keepDoubt(error: unknown): void {
+  if (!(error instanceof SelvedgeError) || error instanceof FunctionError) return
+  error.inDoubt ||= error.number === 0 || ![400, 404, 409, 412].includes(error.status) || reportsOutage(error) || undecided(error)
+}

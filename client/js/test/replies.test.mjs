@@ -88,3 +88,34 @@ test('a query has catch and finally, which share one reading of its rows', async
   await assert.rejects(db.query('FOR').finally(() => ended++), { code: 'syntax' })
   assert.equal(ended, 2)
 })
+
+const failure = (errorNum) => ({ error: true, errorNum })
+
+/** script serves replies of the form [status, body] in order, and repeats the last one. The status 0 breaks the connection. */
+async function script(t, ...replies) {
+  const requests = []
+  const url = await serve(t, (request, response) => {
+    const [status, body] = replies[Math.min(requests.push(request), replies.length) - 1]
+    if (status === 0) response.destroy()
+    else response.writeHead(status).end(typeof body === 'string' ? body : JSON.stringify(body))
+  })
+  return { url, requests }
+}
+
+test('a write stays in doubt until a retry decides it', async (t) => {
+  for (const [status, number, inDoubt] of [[503, 30, true], [401, 11, true], [409, 1210, false]]) {
+    const { url } = await script(t, [0], [status, failure(number)])
+    await assert.rejects(connect(url, { retries: 1 }).collection('c').insert({}), { status, inDoubt })
+  }
+})
+
+test('an item stays in doubt until a retry decides it', async (t) => {
+  const items = (...numbers) => [202, numbers.map(failure)]
+  for (const [first, second, want] of [
+    [items(30004, 30004, 30), items(30, 1210, 30), [true, false, false]], [[0], items(30, 1210), [true, false]], [items(30), [0], [true]],
+  ]) {
+    const { url } = await script(t, first, second)
+    const results = await connect(url, { retries: 1 }).collection('c').insertMany(want.map(() => ({})))
+    assert.deepEqual(results.map((item) => item.inDoubt), want)
+  }
+})
