@@ -92,8 +92,8 @@ export async function consume<T>(core: Core, subscription: Subscription, handle:
     if (options.scope === 'global') at = core.with({ bound: list[(list.indexOf(at.settings.bound!) + 1) % list.length]! })
   }
   for (let most = 1; !signal.aborted;) {
-    const pull: Call = { method: 'POST', path: `${place}/pull`, query: { limit: Math.min(most, limit), lease, wait: 20 }, signal }
-    const got = await insist(() => at.call<{ lease: string, result: Message<T>[] }>(pull), signal, leave)
+    const pull = (): Call => ({ method: 'POST', path: `${place}/pull`, query: { limit: Math.min(most, limit), lease, wait: 20 }, signal })
+    const got = await insist(() => at.call<{ lease: string, result: Message<T>[] }>(pull()), signal, leave)
     if (!got || got.result.length === 0) continue
     const began = performance.now()
     const time = (): number => performance.now() - began

@@ -119,3 +119,9 @@ test('an item stays in doubt until a retry decides it', async (t) => {
     assert.deepEqual(results.map((item) => item.inDoubt), want)
   }
 })
+
+test('each pull of a consumer gets the whole deadline', async (t) => {
+  const { url, requests } = await script(t, [200, {}], [503, failure(30001)], [403, failure(11)])
+  await assert.rejects(connect(url, { deadline: 5 }).stream('s').consume('a', assert.fail, { type: 'shared' }), { status: 403 })
+  assert.deepEqual(requests.map(({ headers }) => headers['selvedge-deadline']), ['5ms', '5ms', '5ms'])
+})
