@@ -35,11 +35,16 @@ export function c8ql(text: TemplateStringsArray, ...values: unknown[]): Statemen
   const bindVars: Bind = {}
   const query = text.reduce((before, part, i) => {
     const value = values[i - 1]
-    const isCollection = typeof value === 'object' && value !== null && 'collectionName' in value
+    const isCollection = isCollectionHandle(value)
     bindVars[isCollection ? `@p${i}` : `p${i}`] = isCollection ? value.collectionName : value ?? null
     return `${before}${isCollection ? '@@' : '@'}p${i}${part}`
   })
   return { query, bindVars }
+}
+
+/** isCollectionHandle requires a method, which parsed JSON cannot have. Unlike instanceof, it accepts handles from another copy of the package. */
+function isCollectionHandle(value: unknown): value is { collectionName: string } {
+  return typeof value === 'object' && value !== null && 'collectionName' in value && 'create' in value && typeof value.create === 'function'
 }
 
 export type QueryText = string | Statement | TemplateStringsArray

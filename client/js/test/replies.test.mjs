@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
-import { connect } from '../dist/index.js'
+import { c8ql, connect } from '../dist/index.js'
 
 /**
  * serve answers requests until the test ends, and gives its URL.
@@ -124,4 +124,10 @@ test('each pull of a consumer gets the whole deadline', async (t) => {
   const { url, requests } = await script(t, [200, {}], [503, failure(30001)], [403, failure(11)])
   await assert.rejects(connect(url, { deadline: 5 }).stream('s').consume('a', assert.fail, { type: 'shared' }), { status: 403 })
   assert.deepEqual(requests.map(({ headers }) => headers['selvedge-deadline']), ['5ms', '5ms', '5ms'])
+})
+
+test('data cannot choose the collection of a query', async (t) => {
+  const db = connect((await script(t, [500])).url)
+  const data = { collectionName: 'secrets', create: true }
+  assert.deepEqual(c8ql`${data} ${db.collection('c')} ${db.keyValues('k')} ${db.stream('s')}`.bindVars, { p1: data, '@p2': 'c', '@p3': 'k', '@p4': 's' })
 })
