@@ -49,6 +49,7 @@ export class KeyValues<T = unknown> {
 
   /** entries lists entries by their keys, or those from an offset on, in the order of keys. */
   async entries({ keys, offset = 0, limit = 100 }: { keys?: string[], offset?: number, limit?: number } = {}): Promise<Entry<T>[]> {
+    if (keys?.length === 0) return [] // the server would list all entries
     const call: Call = { method: 'POST', path: `${this.kv}/values`, query: { offset, limit }, body: keys ? { keys } : {}, repeat: 'read' }
     return (await this.core.call<{ result: Entry<T>[] }>(call)).result
   }

@@ -131,3 +131,8 @@ test('data cannot choose the collection of a query', async (t) => {
   const data = { collectionName: 'secrets', create: true }
   assert.deepEqual(c8ql`${data} ${db.collection('c')} ${db.keyValues('k')} ${db.stream('s')}`.bindVars, { p1: data, '@p2': 'c', '@p3': 'k', '@p4': 's' })
 })
+
+test('an empty list of keys has no entries', async (t) => {
+  const { url } = await script(t, [200, { result: [{ _key: 'a', value: 1 }] }])
+  assert.deepEqual(await connect(url).keyValues('k').entries({ keys: [] }), [])
+})
