@@ -79,7 +79,7 @@ func (e *Error) Undecided() bool {
 	case numDeadlineExceeded, numOverloaded, numReadOnly, numShuttingDown:
 		return true
 	}
-	return e.Code == codeWriteConflict || e.Code == "region-unreachable" || e.Code == "subject-moving"
+	return e.Code == codeWriteConflict || e.Code == "region-unreachable" || e.Code == "subject-moving" || isProxyFailure(e)
 }
 
 func (e *Error) Error() string {

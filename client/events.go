@@ -50,7 +50,7 @@ func (e *events) retry(ctx context.Context, try func() error) error {
 		connected := e.body != nil
 		e.disconnect()
 		var refusal *Error
-		if errors.As(err, &refusal) && refusal.Status != http.StatusServiceUnavailable {
+		if errors.As(err, &refusal) && refusal.Status != http.StatusServiceUnavailable && !isBadGateway(refusal) {
 			return refusal
 		}
 		var broken *brokenMessageError

@@ -242,6 +242,8 @@ func serves(err error, k *call) bool {
 		return false
 	case *UnreachableError: // a write is retried at the same location, and that attempt shows whether it is down
 		return !k.reads()
+	case *Error:
+		return !isBadGateway(e)
 	case *busyError: // a refusal without an error number comes from a proxy without a backend, or answers a HEAD
 		n := e.refusal.ErrorNum
 		return n != numShuttingDown && n != numReadOnly && (n != 0 || k.method == http.MethodHead)

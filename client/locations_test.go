@@ -116,6 +116,8 @@ func TestWhatMovesOn(t *testing.T) {
 		"takes no writes":               {fra: refusing(503, 1004, ""), read: "GET/GET", write: "POST/POST"},
 		"the store failed in a write":   {fra: refusing(503, 1004, `,"inDoubt":true`), read: "GET/GET", write: "POST POST POST/"},
 		"a proxy without a location":    {fra: func(w http.ResponseWriter, _ *http.Request) { answer(w, 503, "none") }, read: "GET/GET", write: "POST/POST"},
+		"a proxy without an answer":     {fra: refusing(502, 0, ""), read: "GET/GET", write: "POST POST POST/"},
+		"a 502 of the location":         {fra: refusing(502, 4, ""), read: "GET/", write: "POST/"},
 		"overloaded":                    {fra: refusing(503, 30001, ""), read: "GET GET GET/", write: "POST POST POST/"},
 		"a write ran into its deadline": {fra: refusing(504, 30004, ""), read: "GET/", write: "POST POST/"},
 		"a refusal":                     {fra: refusing(404, 1202, ""), read: "GET/", write: "POST/"},

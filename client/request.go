@@ -330,6 +330,9 @@ func mayRepeat(err error, class repeat) (bool, time.Duration) {
 	case *busyError:
 		return !e.inDoubt || class != repeatUnsent, e.after
 	case *Error: // a write that ran into its deadline may still be committed, and the repeat tells
+		if isBadGateway(e) {
+			return class != repeatUnsent, 0
+		}
 		return class == repeatKeyed && e.Status == http.StatusGatewayTimeout, 0
 	case *dialError:
 		return true, 0

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 )
 
@@ -18,6 +19,14 @@ func reportsOutage(err error) bool {
 	var busy *busyError
 	return errors.As(err, &busy) && (busy.refusal.ErrorNum == numHomeUnreachable || busy.refusal.ErrorNum == numRightsUnreachable)
 }
+
+// isProxyFailure reports whether a proxy answered in place of its location. The errors of a location have a number.
+func isProxyFailure(e *Error) bool {
+	return e.ErrorNum == 0 && e.Function == nil && e.Status >= http.StatusBadGateway && e.Status <= http.StatusGatewayTimeout
+}
+
+// isBadGateway reports whether a proxy got no answer from its location. The request may have arrived there.
+func isBadGateway(e *Error) bool { return e.Status == http.StatusBadGateway && isProxyFailure(e) }
 
 // pauseBeforeRetry waits between two tries of a call, and leaves the rest of Config.Deadline to the next one. It returns false, at once if
 // possible, when that try would begin after Config.Deadline or after the end of the context.

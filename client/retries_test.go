@@ -43,3 +43,18 @@ func TestRetriesEndWithTheDeadline(t *testing.T) {
 		mu.Unlock()
 	}
 }
+
+func TestFollowersOutlastABadGateway(t *testing.T) {
+	t.Parallel()
+	c, fra, syd, _, _ := two(t, Config{})
+	fra.become(refusing(502, 0, ""))
+	syd.become(refusing(403, NumForbidden, ""))
+	if _, err := c.Changes(FeedConfig{}).Next(t.Context()); NumOf(err) != NumForbidden {
+		t.Errorf("the feed did not reach the second location: %v", err)
+	}
+	for _, status := range []int{502, 503, 504} {
+		if err := c.awaitLocation(t.Context(), errorFrom(status, nil)); err != nil {
+			t.Errorf("a consumer ends with %v", err)
+		}
+	}
+}

@@ -1,5 +1,5 @@
 import { type Call, type Core } from './core.js'
-import { SelvedgeError } from './errors.js'
+import { SelvedgeError, transient } from './errors.js'
 import { backoff, pause } from './locations.js'
 import type { Message } from './message.js'
 
@@ -172,7 +172,7 @@ class Answers {
 
 /** rethrowPermanent throws an error unless it is transient. */
 function rethrowPermanent(error: unknown): void {
-  if (!(error instanceof SelvedgeError) || ![0, 503, 504].includes(error.status)) throw error
+  if (!(error instanceof SelvedgeError) || !transient(error)) throw error
 }
 
 /**

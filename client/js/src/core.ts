@@ -1,5 +1,5 @@
 import type { Authorization } from './credentials.js'
-import { FunctionError, keepDoubt, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
+import { badGateway, FunctionError, keepDoubt, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
 import type { Reply } from './frames.js'
 import { backoff, Locations, pause, usable } from './locations.js'
 import type { Multiplexer, Outgoing } from './multiplex.js'
@@ -381,7 +381,8 @@ export class Core {
   failed(call: Call, error: SelvedgeError): boolean {
     if (this.locations.list.length === 1) return false
     if (error.inDoubt) this.hold(call)
-    if (error.status === 0 && error.inDoubt) this.locations.doubt(call.at!)
+    // A public function can answer 502 itself, so a probe decides.
+    if ((error.status === 0 && error.inDoubt) || (call.anonymous && badGateway(error))) this.locations.doubt(call.at!)
     else if (!servesOn(call, error)) this.locations.leave(call.at!)
     return !this.settings.bound && !call.held && this.locations.current !== call.at
   }
@@ -401,11 +402,12 @@ export class Core {
 
 function repeatable(call: Call, error: SelvedgeError): boolean {
   const again = error.unsent || (call.repeat ?? (reads(call) ? 'safe' : 'unsent')) !== 'unsent'
-  return (error.status === 0 || error.status === 503) ? again : error.status === 504 && call.repeat === 'keyed'
+  return (error.status === 0 || error.status === 503 || badGateway(error)) ? again : error.status === 504 && call.repeat === 'keyed'
 }
 
 /** servesOn reports whether the location can still be expected to answer calls. */
 function servesOn(call: Call, error: SelvedgeError): boolean {
+  if (badGateway(error)) return false
   if (error.status === 0) return error.code === 'no-token' || (!error.unsent && !reads(call))
   return error.status !== 503 || ![0, 30, 1004].includes(error.number) // a 503 without a number comes from a proxy whose location is down
 }

@@ -109,6 +109,12 @@ export function withoutToken(cause: unknown): SelvedgeError {
   return error
 }
 
+/** badGateway reports whether a proxy got no answer from its location. The request may have arrived there. */
+export const badGateway = (error: SelvedgeError): boolean => error.status === 502 && error.number === 0
+
+/** transient reports whether a follower or consumer should try again. */
+export const transient = (error: SelvedgeError): boolean => [0, 503, 504].includes(error.status) || badGateway(error)
+
 /** reportsOutage reports whether a refusal names an unreachable location that must decide the call. */
 export const reportsOutage = (error: SelvedgeError): boolean => error.code === 'home-unreachable' || error.code === 'rights-unreachable'
 

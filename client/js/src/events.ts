@@ -1,5 +1,5 @@
 import type { Call, Core, Query } from './core.js'
-import { SelvedgeError } from './errors.js'
+import { SelvedgeError, transient } from './errors.js'
 import type { Connected } from './follower.js'
 import { backoff, pause } from './locations.js'
 
@@ -103,7 +103,7 @@ async function* reconnect(core: Core, call: () => Call, signal: AbortSignal, sta
       if (got && Date.now() - began > steady) renewed = false
       renew = error.status === 401 && !renewed && core.authorization.expired(asked.as)
       if (error.code === 'caller-limit' && limited++ < core.settings.retries) after = error.after
-      else if (!renew && ![0, 503, 504].includes(error.status)) throw error
+      else if (!renew && !transient(error)) throw error
       renewed ||= renew
       if (renew || (member.failed(asked, error) && moves++ < member.locations.list.length - 1)) continue
     } finally {

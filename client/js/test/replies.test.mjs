@@ -136,3 +136,19 @@ test('an empty list of keys has no entries', async (t) => {
   const { url } = await script(t, [200, { result: [{ _key: 'a', value: 1 }] }])
   assert.deepEqual(await connect(url).keyValues('k').entries({ keys: [] }), [])
 })
+
+test('after the 502 of a proxy, reads fail over and a write stays with its location', async (t) => {
+  const [down, up] = [await script(t, [502, 'Bad Gateway']), await script(t, [200, {}])]
+  const collection = () => connect([down.url, up.url], { retries: 1 }).collection('c')
+  const c = collection()
+  await assert.rejects(c.insert({}), { status: 502, inDoubt: true })
+  assert.deepEqual([down.requests.length, up.requests.length], [2, 0])
+  assert.deepEqual([await c.insert({}), await collection().get('a')], [{}, {}])
+})
+
+test('followers outlast the 502 of a proxy, and end at that of a location', async (t) => {
+  for (const follow of [(db) => db.live('RETURN 1'), (db) => db.stream('s').messages()]) {
+    const { url } = await script(t, [502, 'Bad Gateway'], [502, failure(4)])
+    await assert.rejects(follow(connect(url, { retries: 0 }))[Symbol.asyncIterator]().next(), { status: 502, number: 4 })
+  }
+})
