@@ -13,7 +13,7 @@ export interface Credentials {
 /** Authorization keeps the header of the credentials. */
 export class Authorization {
   private fresh: Promise<string> | undefined
-  private last = ''
+  private last: string | undefined // the value of fresh, once it has resolved
 
   constructor(private readonly given: Credentials) {}
 
@@ -21,9 +21,9 @@ export class Authorization {
     const { apiKey, token, user, password } = this.given
     if (apiKey) return `apikey ${apiKey}`
     if (typeof token === 'function') {
-      this.fresh ??= Promise.resolve().then(token)
+      this.fresh ??= Promise.resolve().then(token).then((text) => this.last = `bearer ${text}`)
       try {
-        return this.last = `bearer ${await this.fresh}`
+        return await this.fresh
       } catch (cause) {
         this.fresh = undefined
         throw withoutToken(cause)
@@ -35,7 +35,7 @@ export class Authorization {
 
   /** expired forgets the token that was refused, and reports whether a new one can be fetched. */
   expired(refused: string | undefined): boolean {
-    if (refused === this.last) this.fresh = undefined
+    if (refused && refused === this.last) this.fresh = this.last = undefined
     return this.renewable
   }
 

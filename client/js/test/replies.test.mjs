@@ -152,3 +152,16 @@ test('followers outlast the 502 of a proxy, and end at that of a location', asyn
     await assert.rejects(follow(connect(url, { retries: 0 }))[Symbol.asyncIterator]().next(), { status: 502, number: 4 })
   }
 })
+
+test('concurrent calls share the renewal of a token', async (t) => {
+  const url = await serve(t, (request, response) => response.writeHead(request.headers.authorization === 'bearer old' ? 401 : 200).end('{}'))
+  let release
+  const renewal = new Promise((resolve) => { release = resolve })
+  let tokens = 0
+  const db = connect(url, { token: () => (tokens++ === 0 ? 'old' : renewal) })
+  const original = fetch
+  let replies = 0
+  t.mock.method(globalThis, 'fetch', (...given) => original(...given).finally(() => { if (++replies === 10) setImmediate(release, 'new') }))
+  await Promise.all(Array.from({ length: 10 }, () => db.collection('c').get('a')))
+  assert.equal(tokens, 2)
+})
