@@ -1,5 +1,5 @@
 import type { Authorization } from './credentials.js'
-import { badGateway, FunctionError, keepDoubt, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
+import { badGateway, FunctionError, keepDoubt, notEncodable, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
 import type { Reply } from './frames.js'
 import { backoff, Locations, pause, usable } from './locations.js'
 import type { Multiplexer, Outgoing } from './multiplex.js'
@@ -80,6 +80,19 @@ export const path = (...segments: string[]): string => segments.map((segment) =>
 function newKey(): string {
   const numbers = globalThis.crypto ? crypto.getRandomValues(new Uint32Array(4)) : Array.from({ length: 4 }, () => Math.random() * 2 ** 32)
   return Array.from(numbers, (n) => Math.floor(n).toString(16).padStart(8, '0')).join('')
+}
+
+/** encode checks the headers and returns the body's text. fetch would report a bad header like a network failure. */
+function encode(headers: Record<string, unknown>, body: unknown): string | null {
+  try {
+    for (const name in headers) {
+      const text = String(headers[name]) // fetch trims line breaks at its ends
+      if (/[^\t\n\r -~\x80-\xff]/.test(text) || /[\n\r]/.test(text.trim())) throw new TypeError(`the header ${name} takes only printable Latin-1 characters`)
+    }
+    return body === undefined ? null : JSON.stringify(body)
+  } catch (cause) {
+    throw notEncodable(cause)
+  }
 }
 
 async function refusalOf(call: Call, response: Reply): Promise<SelvedgeError> {
@@ -242,7 +255,7 @@ export class Core {
       try {
         return await once()
       } catch (error) {
-        if (!(error instanceof SelvedgeError) || error instanceof FunctionError) throw error
+        if (!(error instanceof SelvedgeError) || error instanceof FunctionError || error.code === 'not-encodable') throw error
         call.inDoubt ||= error.inDoubt
         if (error.status === 401 && !call.anonymous && !renewed && this.authorization.expired(call.as)) {
           renewed = true
@@ -310,7 +323,7 @@ export class Core {
     if (sent.length > 0 && !call.absolute) headers['Selvedge-Session'] = this.session.text
     const patience = new FailoverTimer(call.signal, reads(call) && !call.long && !this.alone ? answerTime + (this.settings.deadline ?? 0) : 0)
     try {
-      const request = { method: call.method, headers, signal: patience.signal ?? null, body: call.body === undefined ? null : JSON.stringify(call.body) }
+      const request = { method: call.method, headers, signal: patience.signal ?? null, body: encode(headers, call.body) }
       const response = await transport(this.url(at, call), request, () => { patience.rest() })
       patience.rest()
       this.answered(call, sent, response)

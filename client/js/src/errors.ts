@@ -5,7 +5,10 @@ export class SelvedgeError extends Error {
   status: number
   /** The number in the error catalogue; 0 when there is none. */
   number = 0
-  /** The stable name in the error catalogue, such as `duplicate-key`; `unreachable` when no answer came, `no-token` when the `token` function failed. */
+  /**
+   * The stable name in the error catalogue, such as `duplicate-key`; `unreachable` when no answer came, `no-token` when the `token` function failed,
+   * `not-encodable` when the call has a value that JSON or a header cannot carry.
+   */
   code = ''
   /** What to do next. */
   help = ''
@@ -109,11 +112,18 @@ export function withoutToken(cause: unknown): SelvedgeError {
   return error
 }
 
+/** notEncodable builds the error for a call that was not sent because of its body or a header. */
+export function notEncodable(cause: unknown): SelvedgeError {
+  const error = new SelvedgeError(`cannot encode the request: ${(cause as Error | undefined)?.message ?? String(cause)}; correct that value`, 0, { cause })
+  error.code = 'not-encodable'
+  return error
+}
+
 /** badGateway reports whether a proxy got no answer from its location. The request may have arrived there. */
 export const badGateway = (error: SelvedgeError): boolean => error.status === 502 && error.number === 0
 
 /** transient reports whether a follower or consumer should try again. */
-export const transient = (error: SelvedgeError): boolean => [0, 503, 504].includes(error.status) || badGateway(error)
+export const transient = (error: SelvedgeError): boolean => ([0, 503, 504].includes(error.status) && error.code !== 'not-encodable') || badGateway(error)
 
 /** reportsOutage reports whether a refusal names an unreachable location that must decide the call. */
 export const reportsOutage = (error: SelvedgeError): boolean => error.code === 'home-unreachable' || error.code === 'rights-unreachable'

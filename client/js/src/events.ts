@@ -88,8 +88,8 @@ async function* reconnect(core: Core, call: () => Call, signal: AbortSignal, sta
     let renew = false
     let after = 0
     let member = core
-    socket &&= core.settings.webSocket && JSON.stringify(asked.body ?? '').length < maxQueryLength
     try {
+      socket &&= core.settings.webSocket && JSON.stringify(asked.body ?? '').length < maxQueryLength
       member = await core.route(asked)
       for await (const event of (source ?? (socket ? overSocket : overFetch))(member, asked, connection)) {
         got = true

@@ -165,3 +165,15 @@ test('concurrent calls share the renewal of a token', async (t) => {
   await Promise.all(Array.from({ length: 10 }, () => db.collection('c').get('a')))
   assert.equal(tokens, 2)
 })
+
+test('a call that cannot be encoded fails at once, and is not in doubt', async (t) => {
+  const { url, requests } = await script(t, [200, {}])
+  const db = connect(url, { retries: 1, apiKey: 'read.from.file\n' })
+  const want = { name: 'SelvedgeError', status: 0, code: 'not-encodable', inDoubt: false }
+  const toJSON = t.mock.fn(() => 1n)
+  await assert.rejects(db.collection('c').insert({ toJSON }), want)
+  for (const idempotencyKey of ['鍵', 'a\nb']) await assert.rejects(db.collection('c').insert({}, { idempotencyKey }), want)
+  await assert.rejects(db.live`RETURN ${1n}`[Symbol.asyncIterator]().next(), want)
+  assert.deepEqual([toJSON.mock.callCount(), requests.length], [1, 0])
+  await db.collection('c').insert({}, { idempotencyKey: 'clé' })
+})
