@@ -110,6 +110,9 @@ func (c *Client) stream(ctx context.Context, k *call) (*http.Response, error) {
 // send repeats tries until one gives an answer with a status below 400 that
 // consume accepts, or until it may not try again.
 func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response) error) (*http.Response, error) {
+	if err := k.checkPath(); err != nil {
+		return nil, err
+	}
 	body, err := encodeBody(k.body)
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", k.method, k.path, err)
@@ -162,6 +165,15 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			return nil, c.locations.gaveUp(err, moves)
 		}
 	}
+}
+
+// checkPath refuses a write with an empty name or key. The server skips empty segments, so the write would reach another route.
+func (k *call) checkPath() error {
+	if k.reads() || !strings.HasSuffix(k.path, "/") && !strings.Contains(k.path, "//") {
+		return nil
+	}
+	return &Error{Status: http.StatusBadRequest, ErrorNum: NumBadParameter, Code: "bad-parameter", Index: -1,
+		Message: fmt.Sprintf("%s %s: a name or key is empty; give one", k.method, k.path)}
 }
 
 // once is one try.

@@ -58,3 +58,22 @@ func TestFollowersOutlastABadGateway(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyNameSelectsNoOtherRoute(t *testing.T) {
+	t.Parallel()
+	c, _ := serve(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/_fabric/_system/_api/document/c/.." {
+			t.Errorf("the client sent %s %s", r.Method, r.URL)
+		}
+		healthy(w, r)
+	})
+	if _, err := c.Update(t.Context(), "c", "", []Meta{{Key: "other"}}, WriteOptions{}); NumOf(err) != NumBadParameter {
+		t.Errorf("an empty key: %v", err)
+	}
+	if _, err := c.KVDelete(t.Context(), "", "a"); NumOf(err) != NumBadParameter {
+		t.Errorf("an empty collection name: %v", err)
+	}
+	if _, err := c.Remove(t.Context(), "c", "..", WriteOptions{}); err != nil {
+		t.Errorf("a key of dots: %v", err)
+	}
+}

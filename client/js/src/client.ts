@@ -255,7 +255,7 @@ export class Selvedge {
 
   /** request calls any operation of the server's reference: a path below `/_api`. Not all operations heed an `idempotencyKey`, so the key causes no retries. */
   async request<T = unknown>(method: string, path: string, { query, body, signal, idempotencyKey }: { query?: Query, body?: unknown, signal?: AbortSignal, idempotencyKey?: string } = {}): Promise<T> {
-    return this.core.call<T>({ method, path, body, signal, key: idempotencyKey, ownKey: idempotencyKey !== undefined, ...(query && { query }) })
+    return this.core.call<T>({ method, path, verbatim: true, body, signal, key: idempotencyKey, ownKey: idempotencyKey !== undefined, ...(query && { query }) })
   }
 }
 

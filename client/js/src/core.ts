@@ -48,6 +48,8 @@ export interface Call {
   /** Below `/_api` of the fabric, unless it is absolute. */
   path: string
   absolute?: boolean
+  /** The caller wrote the whole path, so its segments are not checked. */
+  verbatim?: boolean
   /** It carries neither the credential nor the session. */
   anonymous?: boolean
   query?: Query
@@ -76,6 +78,15 @@ const reads = (call: Call): boolean => call.method === 'GET' || call.repeat === 
 
 /** path joins segments, each encoded. */
 export const path = (...segments: string[]): string => segments.map((segment) => `/${encodeURIComponent(segment)}`).join('')
+
+/** checkPath refuses a name or key that would select another route: fetch resolves `.` and `..`, and the server skips empty segments. */
+function checkPath({ method, path, verbatim }: Call): void {
+  if (verbatim || !/\/\.{0,2}(\/|$)/.test(path)) return
+  const message = `${method} ${path}: a name or key in a URL cannot be empty, "." or ".."; correct it, or reach such a key with a query or a bulk call`
+  // The statuses are those that the server gives for a missing key.
+  if (method === 'GET') throw refusal(405, { message, errorNum: 405, errorCode: 'method-not-allowed' })
+  throw refusal(400, { message, errorNum: 10, errorCode: 'bad-parameter' })
+}
 
 function newKey(): string {
   const numbers = globalThis.crypto ? crypto.getRandomValues(new Uint32Array(4)) : Array.from({ length: 4 }, () => Math.random() * 2 ** 32)
@@ -316,6 +327,7 @@ export class Core {
 
   private async attempt<R extends Reply, T>(call: Call, transport: (url: string, request: Outgoing, begun: () => void) => Promise<R>,
     consume: (response: R) => Promise<T>): Promise<T> {
+    checkPath(call)
     const at = call.at = this.place(call)
     call.as = call.anonymous ? undefined : await this.authorization.header()
     const headers = this.headers(call)

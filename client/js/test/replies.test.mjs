@@ -177,3 +177,18 @@ test('a call that cannot be encoded fails at once, and is not in doubt', async (
   assert.deepEqual([toJSON.mock.callCount(), requests.length], [1, 0])
   await db.collection('c').insert({}, { idempotencyKey: 'clé' })
 })
+
+test('a name or key cannot select another route', async (t) => {
+  const { url, requests } = await script(t, [200, []])
+  const db = connect(url)
+  const want = { name: 'SelvedgeError', status: 400, inDoubt: false }
+  for (const name of ['', '.', '..']) {
+    await assert.rejects(db.collection('c').remove(name), want)
+    await assert.rejects(db.collection('c').update(name, [{ _key: 'other' }]), want)
+    await assert.rejects(db.keyValues(name).delete('a'), want)
+  }
+  await assert.rejects(db.keyValues('k').get('..'), { status: 405 })
+  assert.equal(requests.length, 0)
+  for (const key of ['...', '%2e', 'a/../b']) await db.collection('c').remove(key)
+  await db.request('DELETE', '/collection/c/')
+})
