@@ -422,6 +422,9 @@ test('queries under a name: saved, run, paged, changed, exported, imported and d
   await shows(part(page, 'stats'), '550 rows')
   await axe()
   await shot(page, 'query-workers', { clip: { x: 0, y: 0, width: 1280, height: 570 } })
+  await part(page, 'bind-country').fill('""')
+  const [sent] = await Promise.all([page.waitForRequest(/restql\/execute/), part(page, 'worker-run').click()])
+  assert.deepEqual(sent.postDataJSON().bindVars, { country: '', most: 550 })
 
   await part(page, 'worker-edit').click()
   await page.getByTestId('query-worker-text').waitFor()

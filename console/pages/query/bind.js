@@ -61,12 +61,12 @@ export function bindForm({ collections, onChange = () => {} }) {
       show(again)
       if (again.length === 0) node.hidden = true
     },
-    values: () => Object.fromEntries(names.map((n) => [n, values.get(n)?.trim() ?? '']).filter(([, v]) => v !== '' && v !== '""')),
+    values: () => Object.fromEntries(names.map((n) => [n, values.get(n)?.trim() ?? '']).filter(([n, v]) => !unset(n, v))),
     // problem says what keeps the values from being sent: {name, message}, or null.
     problem() {
       for (const name of names) {
         const v = values.get(name)?.trim() ?? ''
-        if (v === '' || (name.startsWith('@') && v === '""')) return { name, message: `Give @${visible(name)} a value.` }
+        if (unset(name, v)) return { name, message: `Give @${visible(name)} a value.` }
         const wrong = check(v)
         if (wrong) return { name, message: `@${visible(name)} is not JSON. Strings need double quotes; the button below the field adds them.` }
       }
@@ -75,6 +75,9 @@ export function bindForm({ collections, onChange = () => {} }) {
     focus: (name) => node.querySelector(`[data-testid="query-bind-${CSS.escape(name)}"]`)?.focus(),
   }
 }
+
+// unset reports whether a field is empty. The field of a collection holds its name as a JSON string.
+const unset = (name, json) => json === '' || (name.startsWith('@') && json === '""')
 
 function textOf(json) {
   try {
