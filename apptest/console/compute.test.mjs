@@ -171,7 +171,10 @@ test('all that runs is listed with its figures and on the map', async ({ page, o
   await id(page, 'compute-places').locator('[data-place=fra]').getByText('nothing to do here').waitFor()
   await id(page, 'compute-places').locator('[data-place=tok]').getByText(/^[1-9]\d* B$/).waitFor() // the windows have moved
   assert.deepEqual((await api('GET', '/pipelines/averages')).result.locations.sort(), ['syd', 'tok'])
+  const newer = `-- deployed elsewhere\n${(await api('GET', '/pipelines/averages')).result.text}`
+  await api('PUT', '/pipelines/averages', { text: newer })
   await id(page, 'compute-stop').click()
   await page.locator('[data-state=stopped]').first().waitFor()
-  assert.equal((await api('GET', '/pipelines/averages')).result.active, false)
+  const { active, text, locations } = (await api('GET', '/pipelines/averages')).result
+  assert.deepEqual([active, text, locations.sort()], [false, newer, ['syd', 'tok']])
 })

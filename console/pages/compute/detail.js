@@ -145,7 +145,11 @@ class Detail {
 
   async activate(active) {
     try {
-      const { result } = await this.context.api.call('PUT', `/pipelines/${segment(this.name)}`, { body: { text: this.now.text, active }, signal: this.stopping.signal })
+      const path = `/pipelines/${segment(this.name)}`
+      const { signal } = this.stopping
+      // The program may have changed since the page loaded. Older locations need it in the request even to stop.
+      const { text } = (await this.context.api.call('GET', path, { signal })).result
+      const { result } = await this.context.api.call('PUT', path, { body: { text, active }, signal })
       this.deployed(result)
       this.context.toast('good', active ? `${visible(this.name)} is resumed` : `${visible(this.name)} is stopped. Its messages wait.`)
     } catch (error) {
