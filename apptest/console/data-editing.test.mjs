@@ -117,9 +117,10 @@ test('what is typed while a change is read stays', async ({ page, open }) => {
   assert.match(await text(page).textContent(), /"typed"/)
 })
 
-test('an entry keeps its other members, and what was typed beside an empty end', async ({ page, open }) => {
+test('an entry keeps its other members, and what was typed beside an empty end', { timezoneId: 'Europe/Berlin' }, async ({ page, open }) => {
   await api('POST', '/kv/pairs?expiration=true')
-  await api('POST', '/document/pairs', { _key: 'a', value: 1, note: 'mine', expireAt: 4_000_000_000 })
+  const repeated = Date.parse('2096-10-28T01:30:00Z') / 1000 // the second 02:30 of that night in Berlin
+  await api('POST', '/document/pairs', { _key: 'a', value: 1, note: 'mine', expireAt: repeated })
   await open('data/pairs/a')
   await edit(page)
   await text(page).getByText('1').waitFor()
@@ -127,7 +128,7 @@ test('an entry keeps its other members, and what was typed beside an empty end',
   await id(page, 'data-save').click()
   await page.getByText('a is saved').waitFor()
   const { value, note, expireAt } = await api('GET', '/document/pairs/a')
-  assert.deepEqual({ value, note, expireAt }, { value: 2, note: 'mine', expireAt: 4_000_000_000 })
+  assert.deepEqual({ value, note, expireAt }, { value: 2, note: 'mine', expireAt: repeated })
   await type(page, '"typed for an hour"')
   await id(page, 'data-end-at').fill('')
   await id(page, 'data-mode-tree').click()

@@ -15,6 +15,7 @@ import { browserPath } from './browser.mjs'
  * @property {{width: number, height: number}} [viewport]
  * @property {'light' | 'dark'} [colorScheme]
  * @property {'reduce' | 'no-preference'} [reducedMotion]
+ * @property {string} [timezoneId] gives the tab a context of its own in this time zone; other tabs use UTC
  * @property {boolean} [cold] gives the tab a context of its own, with empty caches, whose pages are drawn as for users
  */
 /** @typedef {{context: BrowserContext, parked?: import('playwright-core').Page}} Profile */
@@ -72,10 +73,10 @@ const pixelsWanted = ['SHOTS', 'SPEED_SHOT', 'FIGURES', 'PWDEBUG'].some((name) =
 
 /**
  * @param {Browser} browser
- * @param {{drawn?: boolean}} [options] drawn: whether pages are opaque
+ * @param {{drawn?: boolean, timezoneId?: string}} [options] drawn: whether pages are opaque
  */
-async function newContext(browser, { drawn = pixelsWanted } = {}) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en-GB', timezoneId: 'UTC', acceptDownloads: true })
+async function newContext(browser, { drawn = pixelsWanted, timezoneId = 'UTC' } = {}) {
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en-GB', timezoneId, acceptDownloads: true })
   await context.addInitScript(stopSpinners)
   if (!drawn) await context.addInitScript(skipPixels)
   // With $FILES the browser gets the console from the repository, so that a change needs no new binary.
@@ -118,11 +119,11 @@ async function clean({ context, parked }, origins) {
  * @param {string} url of a location
  * @param {TabOptions} options
  */
-export async function openTab(browser, url, { viewport, colorScheme = 'light', reducedMotion = 'no-preference', cold = false }) {
+export async function openTab(browser, url, { viewport, colorScheme = 'light', reducedMotion = 'no-preference', cold = false, timezoneId }) {
+  let reusable = !cold && !timezoneId
   /** @type {Profile} */
-  const profile = cold ? { context: await newContext(browser, { drawn: true }) } : await takeProfile(browser, url)
+  const profile = reusable ? await takeProfile(browser, url) : { context: await newContext(browser, { drawn: cold || pixelsWanted, timezoneId }) }
   const { context } = profile
-  let reusable = !cold
   const ownContext = () => {
     reusable = false
     return context

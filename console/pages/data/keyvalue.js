@@ -18,7 +18,9 @@ export function endControl(testid, text, onChange = () => {}) {
     show()
   }
   set(text)
-  const raw = () => ({ mode: mode.value, at: mode.value === 'at' ? at.value : '' })
+  // A local time is ambiguous in the hour that repeats when daylight saving ends, so an unchanged one keeps its stored seconds.
+  const initial = mode.value === 'at' ? at.value : null
+  const raw = () => ({ mode: mode.value, at: mode.value === 'at' ? at.value : '', stored: at.value === initial ? Number(text) : undefined })
   return {
     node: h('div', { class: 'row', role: 'group', aria: { label: 'Expiry of the entry' } }, h('span', { class: 'data-label' }, 'Ends'), mode, at),
     raw,
@@ -32,9 +34,10 @@ export function endControl(testid, text, onChange = () => {}) {
 }
 
 /** What was chosen in Unix seconds; it throws when that is no time. */
-export function endSeconds({ mode, at }) {
+export function endSeconds({ mode, at, stored }) {
   if (mode === 'never') return -1
   if (mode !== 'at') return Math.floor(Date.now() / 1000) + Number(mode)
+  if (stored !== undefined) return stored
   const t = new Date(at).getTime()
   if (Number.isNaN(t)) throw Object.assign(new Error('The expiry is not a valid time.'), { next: 'Choose a date and a time, or never.' })
   return Math.floor(t / 1000)
