@@ -40,6 +40,26 @@ test('promises are declared, kept and withdrawn', async ({ page, open, axe, shot
   await id(page, 'confirm-action').click()
   await promise(page, 'reference(customer)').waitFor({ state: 'detached' })
   assert.deepEqual((await api('GET', '/collection/stays/properties')).invariants, { check: ['end > start'], unique: [['country', 'passport']] })
+
+  // Promises that another client has declared since the page loaded stay.
+  const path = '/collection/stays/properties'
+  const checks = async () => (await api('GET', path)).invariants.check.sort()
+  const declareElsewhere = async (text) => api('PUT', path, { invariants: { check: [...await checks(), text] } })
+  await declareElsewhere('a > 0')
+  await declare(page, 'check', { check: 'b > 0' })
+  await promise(page, 'check(b > 0)').waitFor()
+  assert.deepEqual(await checks(), ['a > 0', 'b > 0', 'end > start'])
+  await declareElsewhere('c > 0')
+  // One that is declared between the page's read and its write is lost, and the page says so.
+  await page.route(`**${path}`, async (route) => {
+    if (route.request().method() === 'PUT') await declareElsewhere('e > 0')
+    await route.fallback()
+  })
+  await promise(page, 'check(b > 0)').getByTestId('data-promise-withdraw').click()
+  await id(page, 'confirm-action').click()
+  assert.match(await id(page, 'data-promise-warning').textContent(), /^check\(e > 0\) is withdrawn/)
+  assert.deepEqual(await checks(), ['a > 0', 'c > 0', 'end > start'])
+  await shot(page, 'data-promises-warning')
 })
 
 test('a refusal is said beside the field', async ({ page, open, axe }) => {

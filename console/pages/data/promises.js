@@ -7,14 +7,15 @@ import { handleLink } from './store.js'
 
 const POLL_MS = 2000 // milliseconds between polls of a pending promise
 
+/** A request replaces all promises of its kind, so the view reads the current ones before each change. */
 export function promisesView(host) {
   const life = scope(host.signal)
   const list = h('div', { class: 'col' })
-  const message = h('div')
+  const message = h('div', { class: 'col' })
   const form = promiseForm('data-promise', names(host.store), host.info.strong ? [...KINDS.slice(1), KINDS[0]] : KINDS)
   const act = button('data-promise-add', 'Declare', add, { kind: 'primary' })
   const path = `/collection/${encodeURIComponent(host.name)}/properties`
-  let info = host.info
+  const read = () => host.api.call('GET', path, { signal: life.signal })
   let shown = ''
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer
@@ -22,17 +23,17 @@ export function promisesView(host) {
   async function load() {
     clearTimeout(timer)
     try {
-      take(await host.api.call('GET', path, { signal: life.signal }))
+      take(await read())
     } catch (error) {
       if (!host.lost(error)) replace(list, problem(error, load))
     }
   }
 
   function take(next) {
-    info = next
+    clearTimeout(timer)
     Object.assign(host.info, { crdt: next.crdt, strong: next.strong, invariants: next.invariants, promises: next.promises })
     const all = promisesOf(next)
-    if (shown !== JSON.stringify(all)) replace(list, all.length === 0 ? nothing() : h('ul', { class: 'data-promises', data: { testid: 'data-promises' } }, all.map((one) => line(host, one, withdraw))))
+    if (shown !== JSON.stringify(all)) replace(list, all.length === 0 ? nothing(host.info) : h('ul', { class: 'data-promises', data: { testid: 'data-promises' } }, all.map((one) => line(host, one, withdraw))))
     shown = JSON.stringify(all)
     if (all.some((one) => one.state !== 'active') && !life.signal.aborted) timer = setTimeout(load, POLL_MS)
   }
@@ -43,7 +44,9 @@ export function promisesView(host) {
     try {
       const change = form.change()
       if (!change) throw Object.assign(new Error('The field is empty.'), { next: 'Enter a value like the example in it.' })
-      take(await host.api.call('PUT', path, { body: together([change], info.invariants), timeout: 0, signal: life.signal }))
+      const reply = await host.api.call('PUT', path, { body: together([change], (await read()).invariants), timeout: 0, signal: life.signal })
+      take(reply)
+      replace(message, warnings(reply.warnings))
       form.clear()
       host.context.announce('The promise is declared')
     } catch (error) {
@@ -58,7 +61,11 @@ export function promisesView(host) {
     if (!agreed) return
     replace(message)
     try {
-      take(await host.api.call('PUT', path, { body: one.rest, signal: life.signal }))
+      const current = await read()
+      const body = promisesOf(current).find(({ name }) => name === one.name)?.rest
+      const reply = body ? await host.api.call('PUT', path, { body, signal: life.signal }) : current
+      take(reply)
+      replace(message, warnings(reply.warnings?.filter((text) => !text.startsWith(`${one.name} is withdrawn`))))
     } catch (error) {
       if (!host.lost(error)) replace(message, problem(error))
     }
@@ -70,12 +77,16 @@ export function promisesView(host) {
       : h('section', { class: 'card col' }, h('h2', null, 'Declare a promise'), form.node, h('div', { class: 'row' }, act))),
     close() { clearTimeout(timer); life.close() },
   }
+}
 
-  function nothing() {
-    return h('div', { class: 'empty', data: { testid: 'data-promises-empty' } }, h('p', null, info.invariants === null ? 'Your roles show only a part of this collection, so its promises are not shown.' : host.info.isLocal
-      ? 'Only this location writes to a local collection, so it needs no promises. To keep values unique, create a unique index.'
-      : 'This collection promises nothing beyond merging: each location writes at once, and concurrent writes merge. Declare below what must be true whichever locations write, such as unique email addresses or stock that never goes below 0.'))
-  }
+/** @param {string[]} [texts] */
+const warnings = (texts = []) => texts.map((text) => h('p', { class: 'data-news', role: 'alert', data: { testid: 'data-promise-warning' } }, visible(text)))
+
+/** @param {{invariants?: any, isLocal?: boolean}} info */
+function nothing(info) {
+  return h('div', { class: 'empty', data: { testid: 'data-promises-empty' } }, h('p', null, info.invariants === null ? 'Your roles show only a part of this collection, so its promises are not shown.' : info.isLocal
+    ? 'Only this location writes to a local collection, so it needs no promises. To keep values unique, create a unique index.'
+    : 'This collection promises nothing beyond merging: each location writes at once, and concurrent writes merge. Declare below what must be true whichever locations write, such as unique email addresses or stock that never goes below 0.'))
 }
 
 /** The collections that a field can refer to. */
