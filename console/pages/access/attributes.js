@@ -2,25 +2,28 @@
 
 import { append, h } from '../../app/dom.js'
 import { icon } from '../../app/icons.js'
+import { Exact, parse, stringify } from '../../app/json.js'
 
 /** Reads a typed value: numbers, true, false and arrays as such, everything else as text. @param {string} text */
 export function valueOf(text) {
   try {
-    const value = JSON.parse(text)
+    const value = parse(text)
+    if (value instanceof Exact) return value
     return value === null || (typeof value === 'object' && !Array.isArray(value)) ? text : value
   } catch {
     return text
   }
 }
 
-/** Writes a value as valueOf reads it. */
-const written = (value) => (typeof value === 'string' && valueOf(value) === value ? value : JSON.stringify(value))
+/** Writes a value as valueOf reads it. An input cannot hold an empty string or a line break, so those get quotes. */
+const written = (value) => (typeof value === 'string' && /^.+$/.test(value) && valueOf(value) === value ? value : stringify(value))
 
 /**
  * Rows of names and values: {node, value}. Rows without a name or a value do not count.
- * @param {{testid: string, given?: Record<string, any>, hint?: string}} how
+ * `value` can hold Exact numbers, so callers send it with stringify. `wanted` names rows that start without a value.
+ * @param {{testid: string, given?: Record<string, any>, wanted?: string[], hint?: string}} how
  */
-export function attributes({ testid, given = {}, hint = '' }) {
+export function attributes({ testid, given = {}, wanted = [], hint = '' }) {
   const list = h('div', { class: 'col access-attributes' })
   const rows = new Set()
 
@@ -44,6 +47,7 @@ export function attributes({ testid, given = {}, hint = '' }) {
 
   const more = h('button', { class: 'button small', type: 'button', data: { testid: `${testid}-add` }, onclick: () => add('', '').name.focus() }, 'Add an attribute')
   for (const [name, value] of Object.entries(given)) add(name, written(value))
+  for (const name of wanted) add(name, '')
   return {
     node: h('fieldset', { class: 'access-pick', data: { testid } }, h('legend', {}, 'Attributes'), hint && h('p', { class: 'muted' }, hint), list, more),
     get value() {

@@ -1,5 +1,7 @@
 // Conditions of roles, such as d.owner == @user: the attributes that they use, and the documents that they match.
 
+import { parse, stringify } from '../../app/json.js'
+
 /** The attributes that a condition asks for, without those in texts. @param {string} condition @returns {string[]} */
 export function attributesIn(condition) {
   const bare = condition.replace(/"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`[^`]*`/g, '""')
@@ -11,7 +13,7 @@ export const pathText = (names) => names.map((one) => (/^[A-Za-z_]\w*$/.test(one
 
 /** The condition that a field has a value, or equals an attribute such as @user. */
 export function equals(field, text, value) {
-  return `d.${field} == ${/^@[A-Za-z_]\w*$/.test(text) ? text : JSON.stringify(value)}`
+  return `d.${field} == ${/^@[A-Za-z_]\w*$/.test(text) ? text : stringify(value)}`
 }
 
 const most = 10_000 // documents that are counted
@@ -33,7 +35,7 @@ ${condition}
 ${condition}
 ) LIMIT ${shown} RETURN d) }`
   const bindVars = { '@of': collection, ...Object.fromEntries(attributesIn(condition).map((name) => [name, attributes[name] ?? null])) }
-  const { result: [found] } = await api.call('POST', '/export', { body: { query, bindVars }, signal })
+  const { result: [found] } = parse(await api.call('POST', '/export', { body: stringify({ query, bindVars }), raw: true, signal }))
   const words = (n) => (n > most ? `more than ${most}` : String(n))
   return { count: words(found.count), all: words(found.all), some: found.some }
 }

@@ -3,6 +3,7 @@
 import { aborted } from '../../app/api.js'
 import { dialog } from '../../app/dialog.js'
 import { h, replace } from '../../app/dom.js'
+import { parse, stringify } from '../../app/json.js'
 import { visible } from '../../app/text.js'
 import { attributes } from './attributes.js'
 import { chips } from './chips.js'
@@ -58,10 +59,10 @@ export async function rolesDialog(context, holder, changed) {
   try {
     const { names, more } = await fabricsOf(context)
     const [found, reply] = await Promise.all([
-      Promise.all(names.map((name) => inFabric(context, name, holder))), context.api.system.call('GET', `${pathOf(holder)}/attributes`, { signal }),
+      Promise.all(names.map((name) => inFabric(context, name, holder))), context.api.system.call('GET', `${pathOf(holder)}/attributes`, { raw: true, signal }),
     ])
     fabrics = Object.assign(found, { more })
-    given = reply.result
+    given = parse(reply).result
   } catch (error) {
     if (!aborted(error)) context.toast('bad', `${error.message}. ${error.next ?? ''}`)
     return
@@ -82,8 +83,9 @@ export async function rolesDialog(context, holder, changed) {
     for (const one of fabrics.filter(differs)) await one.api.call('PUT', `${pathOf(holder)}/roles`, { body: one.chosen, signal })
     const next = own.value
     const gone = Object.keys(given).filter((name) => !Object.hasOwn(next, name)).map((name) => [name, null])
-    if (JSON.stringify(next) !== JSON.stringify(given)) {
-      await context.api.system.call('PUT', `${pathOf(holder)}/attributes`, { body: { ...next, ...Object.fromEntries(gone) }, signal })
+    const edited = Object.entries(next).filter(([name, value]) => stringify(value) !== stringify(given[name]))
+    if (edited.length > 0 || gone.length > 0) {
+      await context.api.system.call('PUT', `${pathOf(holder)}/attributes`, { body: stringify(Object.fromEntries([...edited, ...gone])), signal })
     }
     context.toast('good', `Saved. What ${visible(holder.name)} may do has changed at all locations.`)
     changed()

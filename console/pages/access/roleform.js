@@ -25,9 +25,10 @@ export function roleForm(context, role, saved) {
     json.textContent = visible(`PUT /_fabric/${context.fabric}/_api/role/${name.value || 'NAME'}\n\n${JSON.stringify(rules, null, 2)}`, { lines: true })
   }
   name.addEventListener('input', show)
+  const named = collections({ rules, context, signal, changed: show })
   const form = h('div', { class: 'col access-form' },
     before === '' && h('label', { class: 'field', data: { place: 'name' } }, h('span', {}, 'Name of the role'), name),
-    general(rules, show), collections({ rules, context, signal, changed: show }), workers({ rules, context, signal, changed: show }))
+    general(rules, show), named.node, workers({ rules, context, signal, changed: show }))
   show()
   dialog({
     title: before ? `Role ${visible(before)}` : `New role in the fabric ${visible(context.fabric)}`,
@@ -36,6 +37,8 @@ export function roleForm(context, role, saved) {
     actions: [{ label: 'Cancel', kind: '' }, {
       label: before ? 'Save role' : 'Create role', kind: 'primary', testid: 'access-role-save',
       run: async () => {
+        named.addTyped()
+        if (before === '') await requireUnused(context.api, name.value.trim(), signal)
         let reply
         try {
           reply = await context.api.call('PUT', `/role/${segment(name.value.trim())}`, { body: rules, signal })
@@ -52,6 +55,12 @@ export function roleForm(context, role, saved) {
   })
 }
 
+/** Throws if a role has this name, because PUT would replace it. @param {any} api @param {string} name @param {AbortSignal} signal */
+async function requireUnused(api, name, signal) {
+  const { result } = await api.call('GET', '/role', { signal })
+  if (result.some((one) => one.name === name)) throw new Error(`The role ${visible(name)} exists. Choose another name, or change that role in the list.`)
+}
+
 /** The right to everything in the fabric. */
 function general(rules, changed) {
   const right = h('select', { data: { testid: 'access-right-fabric' }, onchange: () => {
@@ -63,7 +72,7 @@ function general(rules, changed) {
   return h('label', { class: 'field', data: { place: 'fabric' } }, h('span', {}, 'Everything in the fabric'), right)
 }
 
-/** The collections that the role names, and a list to add others. */
+/** The collections that the role names, and a list to add others: {node, addTyped()}. */
 function collections({ rules, context, signal, changed }) {
   const schema = schemaOf(context.api, signal)
   const list = h('div', { class: 'col' })
@@ -75,16 +84,28 @@ function collections({ rules, context, signal, changed }) {
     changed()
   } })
   let names = []
+  /** @type {Map<string, ReturnType<typeof collectionPart>>} */
+  const parts = new Map()
 
+  function update() {
+    for (const one of parts.values()) one.update()
+    changed()
+  }
+  function addTyped() {
+    parts.get('*')?.addTyped() // first, because the others may copy its fields
+    for (const one of parts.values()) one.addTyped()
+  }
   function part(of) {
-    const node = collectionPart({ of, rules, schema, context, signal, changed, remove: () => {
-      node.remove()
+    const made = collectionPart({ of, rules, schema, context, signal, changed: update, remove: () => {
+      made.node.remove()
+      parts.delete(of)
       offer()
-      changed()
+      update()
       add.focus()
     } })
-    append(list, node)
-    return node
+    parts.set(of, made)
+    append(list, made.node)
+    return made.node
   }
   function offer() {
     const there = collectionsOf(rules)
@@ -98,7 +119,7 @@ function collections({ rules, context, signal, changed }) {
     names = all.filter((one) => !one.system).map((one) => one.name)
     offer()
   })
-  return h('section', { class: 'col', aria: { label: 'Collections' }, data: { place: 'collections' } }, h('h3', {}, 'Collections'), none, list, add)
+  return { addTyped, node: h('section', { class: 'col', aria: { label: 'Collections' }, data: { place: 'collections' } }, h('h3', {}, 'Collections'), none, list, add) }
 }
 
 /** The query workers that the role may run. */

@@ -2,6 +2,7 @@
 
 import { aborted } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
+import { stringify } from '../../app/json.js'
 import { short, visible } from '../../app/text.js'
 import { valueOf } from './attributes.js'
 import { attributesIn, equals, matches } from './condition.js'
@@ -9,7 +10,8 @@ import { attributesIn, equals, matches } from './condition.js'
 const pauseMs = 300 // after the last letter
 
 /**
- * {node, offer(fields)}: offer fills the list of fields that a condition can be made of.
+ * {node, offer(fields), inherit(condition)}: offer fills the list of fields that a condition can be made of. inherit sets the
+ * wildcard's condition, which applies while the input is empty.
  * @param {{of: string, value: string, context: any, signal: AbortSignal, changed: (condition: string) => void}} how
  */
 export function rowsField({ of, value, context, signal, changed }) {
@@ -25,15 +27,25 @@ export function rowsField({ of, value, context, signal, changed }) {
       take()
     } }, 'Use'))
   const preview = of === '*' ? { node: null, show() {} } : previewOf({ of, context, signal })
+  const hint = h('span', {}, 'Empty: all.')
+  let inherited = ''
 
   function take() {
     changed(condition.value.trim())
-    preview.show(condition.value.trim())
+    preview.show(condition.value.trim() || inherited)
   }
   preview.show(value)
   return {
     node: h('fieldset', { class: 'access-pick', data: { place: `rows.${of}` } }, h('legend', {}, 'Which documents'),
-      h('p', { class: 'muted' }, 'Empty: all. @user is the name of the caller; other attributes work in the same way.'), maker, condition, preview.node),
+      h('p', { class: 'muted' }, hint, ' @user is the name of the caller; other attributes work in the same way.'), maker, condition, preview.node),
+    /** @param {string} next */
+    inherit(next) {
+      if (next === inherited) return
+      inherited = next
+      condition.placeholder = visible(next) || 'All documents'
+      hint.textContent = next ? 'Empty: the condition of "All other collections" applies. A condition here replaces it.' : 'Empty: all.'
+      preview.show(condition.value.trim() || inherited)
+    },
     offer(fields) {
       maker.hidden = fields.length === 0
       replace(field, fields.map((one) => h('option', { value: one }, visible(one))))
@@ -57,7 +69,7 @@ function previewOf({ of, context, signal }) {
       const found = await matches(context.api, of, condition, tried, signal)
       if (mine !== turn) return
       told.textContent = `Matches ${found.count} of ${found.all} documents.`
-      replace(list, found.some.map((one) => h('li', {}, h('bdi', {}, visible(short(JSON.stringify(bare(one)), 160))))))
+      replace(list, found.some.map((one) => h('li', {}, h('bdi', {}, visible(short(stringify(bare(one)), 160))))))
     } catch (error) {
       if (mine !== turn || aborted(error)) return
       told.textContent = visible(error.message.split('\n')[0].replace(/, at line \d+, column \d+$/, ''))

@@ -2,6 +2,7 @@
 
 import { dialog } from '../../app/dialog.js'
 import { h } from '../../app/dom.js'
+import { stringify } from '../../app/json.js'
 import { time, visible } from '../../app/text.js'
 import { attributes } from './attributes.js'
 import { chips } from './chips.js'
@@ -20,7 +21,7 @@ export function ticketDialog(context, roles) {
       label: 'Create ticket', kind: 'primary', testid: 'access-ticket-save',
       run: async () => {
         const body = { attributes: given.value, seconds: Number(minutes.value) * 60, ...(picked.chosen.length > 0 ? { roles: picked.chosen } : {}) }
-        shown(context, await context.api.call('POST', '/ticket', { body, signal: context.signal }))
+        shown(context, await context.api.call('POST', '/ticket', { body: stringify(body), signal: context.signal }))
       },
     }],
   })

@@ -32,6 +32,15 @@ export function rightsTo(rules, collection) {
   return rules.collections?.[collection] ?? rules.collections?.['*'] ?? rules.fabric ?? ['read']
 }
 
+/**
+ * The wildcard's entry under fields or rows, if it covers the collection. It applies unless the collection has its own entry.
+ * @param {Record<string, any> | undefined} entries @param {string} collection
+ */
+export const wildcardFor = (entries, collection) => (collection === '*' || collection.startsWith('_') ? undefined : entries?.['*'])
+
+/** The entry under fields or rows that applies to a collection. @param {Record<string, any> | undefined} entries @param {string} collection */
+export const entryFor = (entries, collection) => entries?.[collection] ?? wildcardFor(entries, collection)
+
 /** The collections that a role mentions, named ones before the wildcard. */
 export function collectionsOf(rules) {
   const all = new Set([...Object.keys(rules.collections ?? {}), ...Object.keys(rules.fields ?? {}), ...Object.keys(rules.rows ?? {})])
@@ -43,12 +52,13 @@ export function sentences(rules) {
   const out = rules.fabric ? [`${did[levelOf(rules.fabric)]} everything in the fabric`.replace('in everything in', 'in')] : []
   const named = collectionsOf(rules)
   for (const of of named) {
-    const { hide = [], change } = rules.fields?.[of] ?? {}
+    const { hide = [], change } = entryFor(rules.fields, of) ?? {}
+    const condition = entryFor(rules.rows, of)
     out.push([
       `${did[levelOf(rightsTo(rules, of))]} ${nameOf(of, named.length > 1 ? 'other collections' : 'collections')}`,
       hide.length > 0 && `without ${hide.map((one) => visible(one)).join(', ')}`,
       change && `changes only ${change.map((one) => visible(one)).join(', ') || 'nothing'}`,
-      rules.rows?.[of] && `only where ${visible(short(rules.rows[of], 120))}`,
+      condition && `only where ${visible(short(condition, 120))}`,
     ].filter(Boolean).join(', '))
   }
   for (const name of Object.keys(rules.memberships ?? {})) {
