@@ -9,8 +9,6 @@ import (
 
 const maxPooledLogBytes = 2 << 20
 
-var logBuffers = sync.Pool{New: func() any { return new(logBuffer) }}
-
 // logBuffer holds copies of log records until they are encoded as a batch, because an iterator's value is valid only until its next step.
 type logBuffer struct {
 	records []codec.LogRecord
@@ -23,12 +21,21 @@ func (b *logBuffer) add(t clock.Time, record []byte) {
 	b.records = append(b.records, codec.LogRecord{Time: t, Data: b.data[start:]})
 }
 
-// release returns the buffer to the pool.
-func (b *logBuffer) release() {
+// logBufferPool reuses buffers between reads of the log. The zero value is ready.
+type logBufferPool struct{ pool sync.Pool }
+
+func (p *logBufferPool) get() *logBuffer {
+	if b, ok := p.pool.Get().(*logBuffer); ok {
+		return b
+	}
+	return new(logBuffer)
+}
+
+func (p *logBufferPool) put(b *logBuffer) {
 	if cap(b.data) > maxPooledLogBytes {
 		return
 	}
 	clear(b.records)
 	b.records, b.data = b.records[:0], b.data[:0]
-	logBuffers.Put(b)
+	p.pool.Put(b)
 }

@@ -70,8 +70,8 @@ func (c *Core) ReadLog(origin clock.Origin, after clock.Time, maxBytes int) (bat
 		return nil, 0, err
 	}
 	defer func() { _ = it.Close() }()
-	buffer := logBuffers.Get().(*logBuffer)
-	defer buffer.release()
+	buffer := c.logBuffers.get()
+	defer c.logBuffers.put(buffer)
 	for it.Next() && len(buffer.data) < maxBytes && len(buffer.records) < codec.MaxBatchEntries {
 		t := clock.Time(binary.BigEndian.Uint64(it.Key()[len(space):]))
 		data := it.Value()
