@@ -1,10 +1,11 @@
 package priority
 
 import (
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 const (
@@ -13,6 +14,7 @@ const (
 	minGroupBytes  = 32 << 10    // a smaller group of remote entries is not worth its sync
 	contendedBytes = 128 << 10   // of a group that a local commit may soon have to wait for
 	catchUpFactor  = 2           // a backlog shrinks while the other locations write less than this multiple of the local rate
+	waitPerRun     = 4           // a group may run for its waiting time divided by this
 )
 
 // Arbiter tracks the local commits of one fabric, so that background work can yield to them. It is safe for concurrent use.
@@ -52,7 +54,7 @@ func (a *Arbiter) Contended(now time.Duration) bool { return int64(now) < a.cont
 // Yield waits until the commits that are pending now have their answers. Background work calls it between two groups.
 func (a *Arbiter) Yield(now time.Duration) {
 	if a.Contended(now) {
-		runtime.Gosched() // a caller may need this processor to reach the queue
+		env.Yield() // a caller may need this processor to reach the queue
 	}
 	a.progress.L.Lock()
 	defer a.progress.L.Unlock()
@@ -74,13 +76,13 @@ type Quantum struct {
 
 // Quantum begins a group of remote entries that has waited for the sequencer, in a fabric with a number of other members.
 //
-// The group may run as long as it has waited, which keeps a slow disk from starving it. The shorter of the last two waits counts,
+// The group may run for a fraction of its wait, which keeps a slow disk from starving it. The shorter of the last two waits counts,
 // so that a single slow sync does not lead to a long group. The group may also have catchUpFactor times the bytes of the recent local
 // commits for each peer, because every peer may write as much as this location.
 func (a *Arbiter) Quantum(now, waited time.Duration, peers int) Quantum {
 	previous := time.Duration(a.lastWait.Swap(int64(waited)))
 	owed := a.localBytes.Swap(0) * catchUpFactor * int64(peers)
-	return Quantum{arbiter: a, minBytes: max(minGroupBytes, owed), minUntil: now + min(waited, previous)}
+	return Quantum{arbiter: a, minBytes: max(minGroupBytes, owed), minUntil: now + min(waited, previous)/waitPerRun}
 }
 
 // Expired reports whether the group should end at its current size.

@@ -43,7 +43,8 @@ func TestQuantum(t *testing.T) {
 		{name: "commits were recent", interactive: true, bytes: contendedBytes, expired: true},
 		{name: "commits have ended", interactive: true, bytes: contendedBytes, elapsed: contendedFor},
 		{name: "heavy local writes", pending: true, localBytes: 100_000, bytes: peers * 100_000},
-		{name: "slow disk", pending: true, bytes: contendedBytes, waits: [2]time.Duration{5 * ms, 5 * ms}, elapsed: 4 * ms},
+		{name: "slow disk", pending: true, bytes: contendedBytes, waits: [2]time.Duration{20 * ms, 20 * ms}, elapsed: 4 * ms},
+		{name: "slow disk, share used", pending: true, bytes: contendedBytes, waits: [2]time.Duration{20 * ms, 20 * ms}, elapsed: 5 * ms, expired: true},
 		{name: "one stall", pending: true, bytes: contendedBytes, waits: [2]time.Duration{ms, 50 * ms}, elapsed: ms, expired: true},
 	} {
 		a := NewArbiter()

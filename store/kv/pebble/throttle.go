@@ -1,9 +1,10 @@
 package pebble
 
 import (
-	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // A yield helps only goroutines that are ready to run: Go polls the network when a processor has nothing else to do. So under a light
@@ -60,7 +61,7 @@ func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
 func (f *file) giveWay() {
 	clock := f.g.clock
 	if !f.throttle.sleeps(&f.g.load, f.written.Load(), clock.Monotonic()) || f.g.purges.Load() > 0 {
-		f.pacer.pace(clock, runtime.Gosched)
+		f.pacer.pace(clock, env.Yield)
 		return
 	}
 	<-clock.Timer(burstPause).C()
