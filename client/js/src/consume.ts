@@ -80,9 +80,9 @@ export async function consume<T>(core: Core, subscription: Subscription, handle:
   let member = core
   const declared = await insist(async () => {
     member = await core.route({ method: 'PUT', path: place, signal })
-    // Every run must find a subscription of one location at the same member.
-    const fixed = member !== core && options.scope !== 'global'
-    return declare(fixed ? member.with({ bound: [...member.locations.list].sort()[0] }) : member, subscription, more, signal)
+    // Every run must find a subscription of one location at the same location. Another one would have its own position.
+    const bound = member === core ? core.settings.bound ?? core.locations.list[0] : [...member.locations.list].sort()[0]
+    return declare(options.scope === 'global' ? member : member.with({ bound }), subscription, more, signal)
   }, signal)
   if (!declared) return
   let at = declared[0]

@@ -153,6 +153,12 @@ test('followers outlast the 502 of a proxy, and end at that of a location', asyn
   }
 })
 
+test('a subscription of one location is not declared at another one', async (t) => {
+  const [down, up] = [await script(t, [502, 'Bad Gateway'], [403, failure(11)]), await script(t, [404, failure(1203)])]
+  await assert.rejects(connect([down.url, up.url]).stream('s').consume('a', assert.fail), { status: 403 })
+  assert.equal(up.requests.length, 0)
+})
+
 test('concurrent calls share the renewal of a token', async (t) => {
   const url = await serve(t, (request, response) => response.writeHead(request.headers.authorization === 'bearer old' ? 401 : 200).end('{}'))
   let release
