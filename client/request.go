@@ -126,6 +126,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 	if k.began == 0 {
 		k.began = c.machine.Clock.Monotonic()
 	}
+	var doubt error // a proxy's 502 for a write
 	moves := 0
 	late := false // a call waits for two deadlines at most: the second tells of most writes, and for a session it is in vain
 	for try := 0; ; try++ {
@@ -137,6 +138,9 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 		}
 		if isFunctionError(err) {
 			return nil, err
+		}
+		if e, ok := err.(*Error); ok && isBadGateway(e) && !k.reads() {
+			doubt = err
 		}
 		moved := c.failed(k, err)
 		again, atLeast := mayRepeat(err, k.repeat)
@@ -153,7 +157,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			}
 		}
 		if ctx.Err() != nil || !again || late && overdue || try >= c.cfg.Retries {
-			return nil, c.locations.gaveUp(err, moves)
+			return nil, c.locations.gaveUp(keepDoubt(doubt, err), moves)
 		}
 		late = late || overdue
 		if moved && moves < len(c.locations.list)-1 && c.cfg.Retries > 0 { // another location need not be waited for
@@ -162,7 +166,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			continue
 		}
 		if !c.pauseBeforeRetry(ctx, k, max(c.backoff(try), atLeast)) {
-			return nil, c.locations.gaveUp(err, moves)
+			return nil, c.locations.gaveUp(keepDoubt(doubt, err), moves)
 		}
 	}
 }

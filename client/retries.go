@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -27,6 +28,18 @@ func isProxyFailure(e *Error) bool {
 
 // isBadGateway reports whether a proxy got no answer from its location. The request may have arrived there.
 func isBadGateway(e *Error) bool { return e.Status == http.StatusBadGateway && isProxyFailure(e) }
+
+// keepDoubt returns the error of an earlier try that may have written, if there is one. It returns the last error if that refuses
+// the write's content, which proves that the write has not happened.
+func keepDoubt(earlier, last error) error {
+	if e, ok := last.(*Error); ok && e.ErrorNum != 0 {
+		switch e.Status {
+		case http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
+			return last
+		}
+	}
+	return cmp.Or(earlier, last)
+}
 
 // pauseBeforeRetry waits between two tries of a call, and leaves the rest of Config.Deadline to the next one. It returns false, at once if
 // possible, when that try would begin after Config.Deadline or after the end of the context.

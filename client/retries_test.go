@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -75,5 +76,22 @@ func TestEmptyNameSelectsNoOtherRoute(t *testing.T) {
 	}
 	if _, err := c.Remove(t.Context(), "c", "..", WriteOptions{}); err != nil {
 		t.Errorf("a key of dots: %v", err)
+	}
+}
+
+func TestWriteStaysInDoubtAfterABadGateway(t *testing.T) {
+	t.Parallel()
+	for retried, want := range map[int]int{403: 502, 409: 409} {
+		var tries atomic.Int32
+		c, _ := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {
+			if tries.Add(1) == 1 {
+				answer(w, http.StatusBadGateway, "")
+				return
+			}
+			answer(w, retried, `{"error":true,"errorNum":11}`)
+		})
+		if _, err := c.Remove(t.Context(), "c", "k", WriteOptions{}); StatusOf(err) != want || tries.Load() != 2 {
+			t.Errorf("502, then %d: %v after %d tries", retried, err, tries.Load())
+		}
 	}
 }
