@@ -126,7 +126,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 	if k.began == 0 {
 		k.began = c.machine.Clock.Monotonic()
 	}
-	var doubt error // a proxy's 502 for a write
+	var doubt error // the error of a try that may have written
 	moves := 0
 	late := false // a call waits for two deadlines at most: the second tells of most writes, and for a session it is in vain
 	for try := 0; ; try++ {
@@ -139,7 +139,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 		if isFunctionError(err) {
 			return nil, err
 		}
-		if e, ok := err.(*Error); ok && isBadGateway(e) && !k.reads() {
+		if !k.reads() && mayHaveHappened(err) {
 			doubt = err
 		}
 		moved := c.failed(k, err)

@@ -34,7 +34,7 @@ func isBadGateway(e *Error) bool { return e.Status == http.StatusBadGateway && i
 func keepDoubt(earlier, last error) error {
 	if e, ok := last.(*Error); ok && e.ErrorNum != 0 {
 		switch e.Status {
-		case http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
+		case http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed, http.StatusUnprocessableEntity:
 			return last
 		}
 	}

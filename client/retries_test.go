@@ -79,6 +79,26 @@ func TestEmptyNameSelectsNoOtherRoute(t *testing.T) {
 	}
 }
 
+func TestWriteStaysInDoubtWhenItsRetryIsUnauthorized(t *testing.T) {
+	t.Parallel()
+	for want, first := range map[int]func(http.ResponseWriter){
+		504: func(w http.ResponseWriter) { answer(w, 504, fmt.Sprintf(`{"error":true,"errorNum":%d}`, numDeadlineExceeded)) },
+		0:   func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+	} {
+		var tries atomic.Int32
+		c, _ := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {
+			if tries.Add(1) == 1 {
+				first(w)
+				return
+			}
+			answer(w, http.StatusUnauthorized, `{"error":true,"errorNum":11}`)
+		})
+		if _, err := c.Remove(t.Context(), "c", "k", WriteOptions{}); err == nil || StatusOf(err) != want || tries.Load() != 2 {
+			t.Errorf("status %d, then 401: %v after %d tries", want, err, tries.Load())
+		}
+	}
+}
+
 func TestWriteStaysInDoubtAfterABadGateway(t *testing.T) {
 	t.Parallel()
 	for retried, want := range map[int]int{403: 502, 409: 409} {
