@@ -281,3 +281,13 @@ func TestWarningsAreBounded(t *testing.T) {
 		t.Errorf("%d warnings, the first of %d bytes", len(got), len(got[0].Message))
 	}
 }
+
+func TestPruneReleasesItsSubqueries(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{}).fill(10, 2000)
+	b.data.Create(rows.Collection{Name: "loops", Type: rows.Edges})
+	b.want(b.request("FOR i IN 1..500 INSERT {_from: 'c/k00000', _to: 'c/k00001'} INTO loops"), "[]")
+	r := b.request("FOR v IN 2 OUTBOUND 'c/k00000' loops PRUNE v.n IN (FOR d IN c RETURN [v.n, d.text]) RETURN v")
+	r.Options.MemoryLimit = 2 << 20
+	b.want(r, "[]")
+}

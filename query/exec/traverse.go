@@ -176,7 +176,11 @@ func (v *traversing) callbacks(o *graph.Options) {
 			if _, err := v.fill(t, v.row); err != nil {
 				return false, err
 			}
-			return v.s.prune(&v.t.env, v.row), v.t.failed
+			before := v.t.grown
+			pruned := v.s.prune(&v.t.env, v.row)
+			v.t.shrink(v.t.grown - before)
+			v.t.grown = before
+			return pruned, v.t.failed
 		}
 	}
 }

@@ -109,7 +109,7 @@ func (l *lowering) expr(e ast.Expr) ast.Expr {
 	return l.within(e, varSet{})
 }
 
-// within does so below expansions whose variables are own: subqueries that depend on them stay where they are.
+// within does so below expansions and in PRUNE, whose variables are own: subqueries that depend on them stay where they are.
 func (l *lowering) within(e ast.Expr, own varSet) ast.Expr {
 	switch x := e.(type) {
 	case nil:
@@ -137,6 +137,7 @@ func (l *lowering) subquery(s *ast.Subquery, own varSet) ast.Expr {
 		if err := l.b.lowerBlock(sub, s.Body); err != nil && l.err == nil {
 			l.err = err
 		}
+		s = &ast.Subquery{Pos: s.Pos, Body: s.Body} // a named PRUNE is lowered twice, and each use needs its own plan
 		l.b.inline[s] = sub
 		l.b.inlined = append(l.b.inlined, s)
 		return s

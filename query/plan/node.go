@@ -457,7 +457,7 @@ type Plan struct {
 	Warnings    []Warning
 	Assumptions []Assumption // see Suits
 	// Inline has the plans of subqueries that stand within expressions because they depend on variables of an array
-	// expansion. They are computed where the expression is, beginning with a row that has its variables.
+	// expansion or, in PRUNE, of the traversal. They are computed where the expression is, beginning with a row that has its variables.
 	Inline map[*ast.Subquery]*Plan
 
 	nodes  []Node // from the bottom up, while the plan is made; Root and Below are set from it

@@ -113,7 +113,8 @@ func (p *Plan) readsFrom(c *rows.Collection) bool {
 func (l *lowering) traversal(o *ast.Traversal) {
 	n := &Traversal{
 		Vertex: o.Vertex, Edge: o.Edge, Path: o.Path, Start: l.expr(o.Start), PruneVar: o.PruneVar,
-		Prune: l.expr(o.Prune), Options: l.traversalOptions(o.Options), NeedVertex: true, NeedEdge: true,
+		Prune: l.within(o.Prune, varSet{}.with(o.Vertex, o.Edge, o.Path)), Options: l.traversalOptions(o.Options),
+		NeedVertex: true, NeedEdge: true,
 	}
 	n.Min, n.Max = depths(l.expr(o.Min), l.expr(o.Max))
 	n.Graph, n.Edges = l.edges(o.Set, o.Direction, n.Options)

@@ -172,6 +172,16 @@ var meanings = []Meaning{
 	{`FOR v IN OUTBOUND SHORTEST_PATH "people/eve" TO "people/dan" knows RETURN v`, `[]`},
 	{`FOR v IN OUTBOUND SHORTEST_PATH "people/eve" TO "people/eve" knows RETURN v._key`, `["eve"]`},
 
+	// A subquery in PRUNE sees the current path.
+	{`FOR v IN 1..2 OUTBOUND "people/ann" knows PRUNE LENGTH(FOR t IN towns FILTER t._key == v.town AND t.size == 3 RETURN 1) > 0
+		SORT v._key RETURN v._key`, `["bob","cid","cid"]`},
+	{`FOR v IN 1..2 OUTBOUND "people/ann" knows PRUNE x = FIRST(FOR t IN towns FILTER t._key == v.town RETURN t.size) == 3
+		SORT v._key RETURN [v._key, x]`, `[["bob",false],["cid",true],["cid",true]]`},
+	{`FOR v, e, p IN 1..2 OUTBOUND "people/ann" knows PRUNE SUM(FOR k IN p.edges RETURN k.w + e.w) > 9 SORT v._key RETURN v._key`, `["bob","cid","cid"]`},
+	{`FOR v IN 1..2 OUTBOUND "people/ann" knows
+		PRUNE x = 3 IN FIRST(FOR t IN towns FILTER t._key == v.town RETURN [1][* RETURN FIRST(FOR i IN [CURRENT] RETURN i * t.size)])
+		SORT v._key RETURN x`, `[false,true,true]`},
+
 	// A collection of edges that is named several times is one; with several directions it is followed both ways.
 	{`FOR v IN 1 OUTBOUND "people/ann" knows, knows SORT v._key RETURN v._key`, `["bob","cid"]`},
 	{`FOR v, e, p IN 2 ANY "people/ann" knows, knows SORT v._key RETURN [v._key, p.edges[*]._key]`,
