@@ -505,3 +505,20 @@ func TestProfile(t *testing.T) {
 		t.Error("a profile that nobody asked for")
 	}
 }
+
+func TestComputedOptions(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{}).fill(1, 1)
+	for _, option := range []string{"!@drop", "@drop ? false : true", "[@drop] NONE == true"} {
+		r := b.request("UPDATE 'k00000' WITH {a: null} IN c OPTIONS {keepNull: " + option + "} RETURN HAS(NEW, 'a')")
+		for _, drop := range []bool{true, false, true} { // each value needs its own cached plan
+			r.Bind = parsed(t, fmt.Sprintf(`{"drop":%v}`, drop))
+			b.want(r, fmt.Sprintf("[%v]", !drop))
+		}
+	}
+	for _, option := range []string{"indexHint: 1 / 0", "disableIndex: 1..1000000", "indexHnt: LOWER('A')"} {
+		if got := b.start(b.request("FOR d IN c OPTIONS {" + option + "} RETURN d")).Warnings(); len(got) != 1 {
+			t.Errorf("%s: want one warning, got %v", option, got)
+		}
+	}
+}

@@ -175,16 +175,19 @@ type option struct {
 	take func(v value.Value) (want string)
 }
 
-// options reads the members of OPTIONS that have a value now. One that is not known, or cannot have its value, is passed
+// options reads the members of OPTIONS. One that is not known, or cannot have its value, is passed
 // over with a warning: what is written for another version of the language runs, and what was mistyped is seen.
 func (l *lowering) options(o ast.Options, known []option) {
 	if o == nil {
 		return
 	}
 	for _, m := range o.Members {
-		v, ok := l.constant(m.Value)
-		if !ok || m.Computed != nil {
-			continue
+		if m.Computed != nil {
+			name, ok := l.optionValue(m.Computed)
+			if !ok {
+				continue
+			}
+			m.Name = operator.ToString(name)
 		}
 		i := slices.IndexFunc(known, func(k option) bool { return k.name == m.Name })
 		if i < 0 {
@@ -196,6 +199,10 @@ func (l *lowering) options(o ast.Options, known []option) {
 			}
 			l.warn(m.Pos, "unknown option '%s'; there are %s", cut(m.Name), strings.Join(all, ", "))
 		} else if known[i].take != nil {
+			v, ok := l.optionValue(m.Value)
+			if !ok {
+				continue
+			}
 			if want := known[i].take(v); want != "" && !v.IsNull() {
 				l.warn(m.Pos, "option %s cannot be %s; want %s", m.Name, cut(v.String()), want)
 			}

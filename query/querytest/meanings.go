@@ -182,6 +182,11 @@ var meanings = []Meaning{
 		PRUNE x = 3 IN FIRST(FOR t IN towns FILTER t._key == v.town RETURN [1][* RETURN FIRST(FOR i IN [CURRENT] RETURN i * t.size)])
 		SORT v._key RETURN x`, `[false,true,true]`},
 
+	// Names and values of OPTIONS may be computed.
+	{`FOR v IN OUTBOUND SHORTEST_PATH "people/ann" TO "people/cid" knows OPTIONS {weightAttribute: LOWER("W")} RETURN v._key`, `["ann","bob","cid"]`},
+	{`FOR p IN OUTBOUND K_SHORTEST_PATHS "people/dan" TO "people/ann" knows
+		OPTIONS {[CONCAT("weight", "Attribute")]: {a: "w"}[LOWER("A")], defaultWeight: 60 * 60} RETURN p.weight`, `[3600]`},
+
 	// A collection of edges that is named several times is one; with several directions it is followed both ways.
 	{`FOR v IN 1 OUTBOUND "people/ann" knows, knows SORT v._key RETURN v._key`, `["bob","cid"]`},
 	{`FOR v, e, p IN 2 ANY "people/ann" knows, knows SORT v._key RETURN [v._key, p.edges[*]._key]`,

@@ -1,0 +1,52 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/exec/closure"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// optionValue computes a name or value in OPTIONS, or warns that it cannot. The checker allows only deterministic expressions
+// there, and makes their parameters part of the key of the cached plan.
+func (l *lowering) optionValue(e ast.Expr) (value.Value, bool) {
+	if v, ok := l.constant(e); ok {
+		return v, true
+	}
+	v, err := l.compute(e)
+	if err != nil {
+		l.warn(e.At(), "option is ignored because it cannot be computed: %v; pass its value as a bind parameter", err)
+	}
+	return v, err == nil
+}
+
+// compute evaluates an expression of constants and bind parameters. Its warnings become those of the plan.
+func (l *lowering) compute(e ast.Expr) (value.Value, error) {
+	compiler := closure.Compiler{Shape: &closure.Shape{}, Slot: func(*ast.Variable) int { return -1 }}
+	eval, err := compiler.Eval(e)
+	if err != nil {
+		return value.Null(), err
+	}
+	var bind []value.Member
+	for _, name := range compiler.Shape.Params.Names {
+		bind = append(bind, value.Member{Name: name, Value: l.b.Bind[name]})
+	}
+	used := 0
+	grow := func(bytes int) error {
+		if used += bytes; used > foldedBytes && err == nil {
+			err = fmt.Errorf("it takes more than %d bytes", foldedBytes)
+		}
+		return err
+	}
+	env := &closure.Env{Failed: &err, Grow: grow, Context: &fn.Context{
+		Grow: grow, Check: l.b.Stop,
+		Warn: func(number int, text string) { l.warned(number, e.At(), text) },
+		Fail: func(cause error) { err = cmp.Or(err, cause) },
+	}}
+	compiler.Shape.Begin(env, value.Object(bind...))
+	v := eval(env, nil)
+	return v, err
+}
