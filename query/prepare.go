@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,10 +62,7 @@ func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*
 	}
 	x.phase("planning")
 	config := e.planning(ctx, x, in, bind)
-	if of, ok := in.(Limited); ok {
-		checked.Query = limit(checked, of, &config, r.Options.Profile != 0)
-	}
-	p, err := plan.Build(checked.Query, config)
+	p, err := buildPlan(checked, in, &config, r.Options.Profile != 0)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +76,30 @@ func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*
 	}
 	out.depend(p, estimates(in))
 	return out, nil
+}
+
+// buildPlan plans a query, and adds the collections that only the planner finds to q.Reads.
+func buildPlan(q *check.Checked, in rows.Snapshot, config *plan.Config, profile bool) (*plan.Plan, error) {
+	tree := q.Query
+	of, limited := in.(Limited)
+	if limited {
+		tree = limit(q, of, config, profile)
+	}
+	p, err := plan.Build(tree, *config)
+	if err != nil {
+		return nil, err
+	}
+	known := len(q.Reads)
+	for _, c := range p.Searched {
+		if !slices.Contains(q.Reads, c) {
+			q.Reads = append(slices.Clip(q.Reads), c)
+		}
+	}
+	if limited && len(q.Reads) > known { // their estimates may reveal hidden documents
+		tree = limit(q, of, config, profile)
+		return plan.Build(tree, *config)
+	}
+	return p, nil
 }
 
 func (e *Engine) planning(ctx context.Context, x *Execution, in rows.Snapshot, bind map[string]value.Value) plan.Config {

@@ -55,7 +55,8 @@ type builder struct {
 	fired       []string
 	collections map[*rows.Collection]bool
 	order       []*rows.Collection
-	inlined     []*ast.Subquery // the keys of inline, in the order in which they were met
+	searched    []*rows.Collection // see Plan.Searched
+	inlined     []*ast.Subquery    // the keys of inline, in the order in which they were met
 	counts      map[*rows.Collection]float64
 	growing     map[*rows.Collection]bool // the query upserts into them, and so outdates their statistics
 	distinct    map[*rows.Index][]float64
@@ -111,7 +112,7 @@ func Build(q *ast.Query, c Config) (*Plan, error) {
 	}
 	b.finish(p)
 	p.Variables = b.nextVariable
-	p.Warnings = b.warnings
+	p.Warnings, p.Searched = b.warnings, b.searched
 	p.Rules, p.Collections, p.Writes, p.Inline = b.fired, b.order, b.writes, b.inline
 	return p, nil
 }

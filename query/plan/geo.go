@@ -244,6 +244,9 @@ func legacySearches(b *builder, p *Plan) bool {
 		if access == nil || limit != nil && !p.oneRow(i) {
 			continue
 		}
+		if !slices.Contains(b.searched, c) {
+			b.searched = append(b.searched, c)
+		}
 		if !b.collections[c] {
 			b.collections[c] = true
 			b.order = append(b.order, c)

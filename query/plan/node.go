@@ -453,6 +453,7 @@ type Plan struct {
 	Variables   int      // IDs of variables are below it
 	Rules       []string // that changed something, in order
 	Collections []*rows.Collection
+	Searched    []*rows.Collection // read by the rule legacy-searches; the checker misses those that strings name
 	Writes      bool
 	Warnings    []Warning
 	Assumptions []Assumption // see Suits

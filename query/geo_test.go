@@ -1,0 +1,73 @@
+package query_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/predicate"
+	"github.com/selvedge-db/selvedge/query/querytest/memory"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// newGeoBed has 100 documents at one position in the collection places.
+func newGeoBed(t *testing.T, padding int) *bed {
+	t.Helper()
+	b := newBed(t, query.Limits{})
+	b.data.Create(rows.Collection{Name: "places", Indexes: []*rows.Index{
+		{Name: "byAt", Type: rows.Geo, Fields: memory.Fields("at"), GeoJSON: true},
+		{Name: "byTo", Type: rows.Geo, Fields: memory.Fields("to"), GeoJSON: true},
+		{Name: "byN", Type: rows.Persistent, Fields: memory.Fields("n")},
+		{Name: "byText", Type: rows.Fulltext, Fields: memory.Fields("text")},
+	}})
+	b.want(b.request("FOR n IN 1..100 INSERT {n, at: [0, 0], to: [0, 0], text: 'word', pad: '"+strings.Repeat("x", padding)+"'} INTO places"), "[]")
+	return b
+}
+
+// wrappingStore wraps each snapshot of a store.
+type wrappingStore struct {
+	rows.Store
+	wrap func(rows.Snapshot) rows.Snapshot
+}
+
+func (s wrappingStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {
+	in, err := s.Store.Snapshot(ctx)
+	return s.wrap(in), err
+}
+
+// partialSnapshot claims to hide documents in every collection.
+type partialSnapshot struct{ rows.Snapshot }
+
+func (partialSnapshot) All(*rows.Collection) bool                      { return false }
+func (partialSnapshot) Shape() string                                  { return "partial" }
+func (partialSnapshot) Parameters() value.Value                        { return value.Object() }
+func (partialSnapshot) Conditions(*rows.Collection) [][]predicate.Part { return nil }
+
+func TestAccessToCollectionsNamedByStrings(t *testing.T) {
+	t.Parallel()
+	b := newGeoBed(t, 0)
+	for _, call := range []string{"NEAR('places', 0, 0, 5)", "WITHIN('places', 0, 0, 5)", "FULLTEXT(LOWER('PLACES'), 'text', 'word')"} {
+		r := b.request("FOR d IN " + call + " RETURN d.n")
+		var reads []string
+		r.Reads = func(names []string) error { reads = names; return nil }
+		if b.rows(r); fmt.Sprint(reads) != "[places]" {
+			t.Errorf("%s reports the reads %v", call, reads)
+		}
+		r.Access = func(string, bool) error { return errForbidden }
+		if _, err := b.engine.Start(t.Context(), r); !errors.Is(err, errForbidden) {
+			t.Errorf("%s without access: %v", call, err)
+		}
+		r.Access, r.Store = nil, wrappingStore{b.data, func(in rows.Snapshot) rows.Snapshot { return partialSnapshot{in} }}
+		e, err := b.engine.Explain(t.Context(), r, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if cost, ok := e.Plans[0].Get("estimatedCost"); !ok || cost.Float64() != 0 {
+			t.Errorf("%s shows the estimate %v for hidden documents", call, cost)
+		}
+	}
+}
