@@ -522,3 +522,18 @@ func TestComputedOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestPathSearchesStayInVertexCollections(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{})
+	b.data.Create(rows.Collection{Name: "links", Type: rows.Edges})
+	b.want(b.request(`FOR l IN [["a", "x/start", "x/short"], ["b", "x/short", "c/end"], ["c", "x/start", "c/dead"],
+		["1", "x/start", "c/1"], ["2", "c/1", "c/2"], ["3", "c/2", "c/end"]] INSERT {_key: l[0], _from: l[1], _to: l[2]} INTO links`), "[]")
+	for target, want := range map[string]string{"c/end": `["1","2","3"]`, "x/short": "[]"} {
+		ends := " 'x/start' TO '" + target + "' links OPTIONS {vertexCollections: 'c'} "
+		b.want(b.request("FOR v, e IN OUTBOUND SHORTEST_PATH"+ends+"FILTER e RETURN e._key"), want)
+		for _, search := range []string{"OUTBOUND K_SHORTEST_PATHS", "ANY ALL_SHORTEST_PATHS", "1..4 OUTBOUND K_PATHS"} {
+			b.want(b.request("FOR p IN "+search+ends+"FOR e IN p.edges RETURN e._key"), want)
+		}
+	}
+}

@@ -165,7 +165,7 @@ func (v *traversing) callbacks(o *graph.Options) {
 	}
 	if len(v.s.vertexFilter) > 0 || len(v.vertices) > 0 {
 		o.Enter = func(depth int, at graph.Vertex) (bool, error) {
-			if depth > 0 && !v.may(at) {
+			if depth > 0 && !v.mayEnter(v.graph.VertexID(at)) {
 				return false, nil
 			}
 			return v.passes(v.s.vertexFilter, depth, func() (value.Value, error) { return v.vertexOf(at) })
@@ -293,6 +293,7 @@ func (s *scope) pathSearch(n *plan.PathSearch, below step) (step, error) {
 		return nil, err
 	}
 	out.roads.needVertex, out.roads.needEdge = n.NeedVertex, n.NeedEdge
+	out.roads.filterEdges = len(n.Options.VertexCollections) > 0
 	evals, err := s.exprs(n.Start, n.Target, n.Min, n.Max)
 	if err != nil {
 		return nil, err

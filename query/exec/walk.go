@@ -28,6 +28,7 @@ type roads struct {
 	weightDefault        float64
 	needVertex, needEdge bool
 	vertices             []string // collections of vertices that may be entered; nil: all
+	filterEdges          bool     // Edges omits the edges into other collections; traversals test each vertex instead
 }
 
 func roadsOf(list []plan.EdgeSource, o plan.TraversalOptions) (*roads, error) {
@@ -103,6 +104,13 @@ func newWalker(r *roads, t *task, shared bool, width int) *walker {
 
 // Edges gives the edges of a vertex.
 func (w *walker) Edges(vertex string, reverse bool, visit func(graph.Found) bool) error {
+	if w.filterEdges && reverse && !w.mayEnter(vertex) {
+		return nil
+	}
+	if w.filterEdges && !reverse {
+		unfiltered := visit
+		visit = func(f graph.Found) bool { return !w.mayEnter(string(f.Other)) || unfiltered(f) }
+	}
 	for i := range w.sets {
 		s := &w.sets[i]
 		out, in := s.direction != ast.Inbound, s.direction != ast.Outbound
@@ -276,12 +284,12 @@ func (w *walker) path(p *graph.Path, weight bool) (value.Value, error) {
 	return value.OwnMembers(members), nil
 }
 
-// may tells whether a vertex lies in one of the collections that may be entered.
-func (w *walker) may(v graph.Vertex) bool {
+// mayEnter tells whether a vertex lies in one of the collections that may be entered.
+func (w *walker) mayEnter(id string) bool {
 	if len(w.vertices) == 0 {
 		return true
 	}
-	name, _, _ := strings.Cut(w.graph.VertexID(v), "/")
+	name, _, _ := strings.Cut(id, "/")
 	return slices.Contains(w.vertices, name)
 }
 
