@@ -71,3 +71,15 @@ func TestAccessToCollectionsNamedByStrings(t *testing.T) {
 		}
 	}
 }
+
+func TestDistanceZeroIsAboveNull(t *testing.T) {
+	t.Parallel()
+	b := newGeoBed(t, 0)
+	for _, rest := range []string{"SORT m LIMIT 1", "FILTER m < 10 LIMIT 1"} {
+		r := b.request("FOR d IN places LET m = GEO_DISTANCE(d.at, [0, 0]) FILTER m > @last " + rest + " RETURN m")
+		for last, want := range map[string]string{"null": "[0]", "false": "[0]", "0": "[]"} {
+			r.Bind = parsed(t, `{"last":`+last+`}`)
+			b.want(r, want)
+		}
+	}
+}

@@ -73,18 +73,20 @@ type asked struct {
 }
 
 func (a *placeAccess) open(x *index, row []value.Value) (finder, error) {
-	q := asked{low: 0, high: geo.Farthest, lowOpen: a.lowOpen, highOpen: a.highOpen, relation: a.relation}
+	q := asked{low: 0, high: geo.Farthest, relation: a.relation}
 	t := x.t
 	some, unplaced := true, finder(&keys{})
 	if a.low != nil {
 		v := a.low(&t.env, row)
 		q.low, some = limit(v, false)
+		q.lowOpen = a.lowOpen && v.Kind() == value.KindNumber // no distance equals a bound of another type
 		q.never = q.never || !v.IsNull() || a.lowOpen
 	}
 	if a.high != nil {
 		v := a.high(&t.env, row)
 		high, fits := limit(v, true)
 		q.high, some = high, some && fits
+		q.highOpen = a.highOpen && v.Kind() == value.KindNumber
 		q.never = q.never || v.IsNull() && a.highOpen
 	}
 	x.slot = a.slot
