@@ -83,3 +83,28 @@ func TestDistanceZeroIsAboveNull(t *testing.T) {
 		}
 	}
 }
+
+// countingSnapshot counts reads by key.
+type countingSnapshot struct {
+	rows.Snapshot
+	gets *int
+}
+
+func (s countingSnapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
+	*s.gets++
+	return s.Snapshot.Get(c, key)
+}
+
+// A document that is read only once was in memory while all its ties were measured.
+func TestNearestRetainsFewTiedDocuments(t *testing.T) {
+	t.Parallel()
+	for _, padding := range []int{0, 30_000} {
+		b, gets := newGeoBed(t, padding), 0
+		r := b.request("RETURN SUM(FOR d IN NEAR(places, 0, 0, 100) RETURN d.n)")
+		r.Store = wrappingStore{b.data, func(in rows.Snapshot) rows.Snapshot { return countingSnapshot{in, &gets} }}
+		b.want(r, "[5050]")
+		if retained := 200 - gets; retained*padding > 1<<20 || padding == 0 && retained != 100 {
+			t.Errorf("%d documents with %d bytes of padding were retained", retained, padding)
+		}
+	}
+}

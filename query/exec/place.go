@@ -358,7 +358,18 @@ type nearest struct {
 	near *geo.Near
 	held int64
 	// measured are the documents whose distance was asked for, until they come or the search ends.
-	measured map[string]rows.Row
+	measured      map[string]rows.Row
+	measuredBytes int
+}
+
+// maxMeasuredBytes bounds nearest.measured: all documents at one distance are measured before the first is returned.
+// Those that do not fit are read again.
+const maxMeasuredBytes = 1 << 20
+
+// retainedBytes estimates the size of an entry of nearest.measured.
+func retainedBytes(doc rows.Row) int {
+	const overhead = 128
+	return overhead + len(doc.Key) + len(doc.Text)
 }
 
 func (n *nearest) next() (key, entry []byte, err error) {
@@ -370,10 +381,13 @@ func (n *nearest) next() (key, entry []byte, err error) {
 		case geo.Measure:
 			err = n.measure(step.Key)
 		case geo.Result:
-			doc := n.measured[step.Key]
-			delete(n.measured, step.Key)
+			doc, retained := n.measured[step.Key]
+			if retained {
+				delete(n.measured, step.Key)
+				n.measuredBytes -= retainedBytes(doc)
+			}
 			if n.q.near(step.Distance) {
-				n.x.doc, n.x.loaded, n.x.distance = doc, true, value.Float(step.Distance)
+				n.x.doc, n.x.loaded, n.x.distance = doc, retained, value.Float(step.Distance)
 				return []byte(step.Key), nil, nil
 			}
 		default:
@@ -427,6 +441,10 @@ func (n *nearest) measure(key string) error {
 		return nil
 	}
 	n.near.Measured(d)
+	if !ok || n.measuredBytes+retainedBytes(doc) > maxMeasuredBytes {
+		return nil
+	}
+	n.measuredBytes += retainedBytes(doc)
 	if n.measured == nil {
 		n.measured = map[string]rows.Row{}
 	}
