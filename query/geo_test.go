@@ -108,3 +108,33 @@ func TestNearestRetainsFewTiedDocuments(t *testing.T) {
 		}
 	}
 }
+
+func TestGeoSearchesFollowIndexHints(t *testing.T) {
+	t.Parallel()
+	b := newGeoBed(t, 0)
+	const near, force = "GEO_DISTANCE(d.at, [0, 0]) < 10", ", forceIndexHint: true"
+	for _, c := range []struct {
+		hint, filter, index string
+		warnings            int
+	}{
+		{"'byN'", near + " && d.n > 0", "byN", 0},
+		{"'byN'" + force, near + " && d.n > 0", "byN", 0},
+		{"'primary'" + force, near + " && d._key > ''", "primary", 0},
+		{"'byTo'", near + " && GEO_DISTANCE(d.to, [0, 0]) < 10", "byTo", 0},
+		{"'byAt'" + force, "GEO_DISTANCE(d.at, [0, 0]) >= 0", "byAt", 0},
+		{"['byN', 'byAt']" + force, near + " && d.n > 0", "byAt", 0},
+		{"'byN'", near, "byAt", 0},
+		{"'byN'" + force, near, "byAt", 1},
+	} {
+		r := b.request("FOR d IN places OPTIONS {indexHint: " + c.hint + "} FILTER " + c.filter + " COLLECT WITH COUNT INTO n RETURN n")
+		e, err := b.engine.Explain(t.Context(), r, false)
+		if err != nil {
+			t.Errorf("%+v: %v", c, err)
+			continue
+		}
+		if !strings.Contains(e.Text, c.index) || len(e.Warnings) != c.warnings {
+			t.Errorf("want %+v, got\n%s", c, e.Text)
+		}
+		b.want(r, "[100]")
+	}
+}

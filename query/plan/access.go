@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -62,7 +61,7 @@ func (f *finder) hinted() []*rows.Index {
 	}
 	var out []*rows.Index
 	for _, x := range f.c.Indexes {
-		if slices.Contains(f.hint.Indexes, x.Name) || slices.Contains(f.hint.Indexes, x.ID) {
+		if f.hint.names(x) {
 			out = append(out, x)
 		}
 	}
@@ -81,17 +80,29 @@ func BuildingText(c *rows.Collection, x *rows.Index) string {
 		x.Type, x.Name, c.Name, c.Name, x.Name)
 }
 
+// names reports whether a hint, which may be nil, names an index. A nil index is the primary one.
+func (h *Hint) names(x *rows.Index) bool {
+	switch {
+	case h == nil:
+		return false
+	case x == nil:
+		return slices.Contains(h.Indexes, rows.Primary)
+	}
+	return slices.Contains(h.Indexes, x.Name) || slices.Contains(h.Indexes, x.ID)
+}
+
 // building gives an index that the query names and that lacks entries.
 func (h *Hint) building(c *rows.Collection) *rows.Index {
 	for _, x := range c.Building {
-		if slices.Contains(h.Indexes, x.Name) || slices.Contains(h.Indexes, x.ID) {
+		if h.names(x) {
 			return x
 		}
 	}
 	return nil
 }
 
-// forced refuses a plan that lacks an index which the query insists on.
+// forced refuses a plan that lacks an index which the query insists on. It only warns if a geo index is used instead,
+// because released versions run such queries.
 func (b *builder) forced(p *Plan) error {
 	var err error
 	if b.off["use-indexes"] {
@@ -101,6 +112,10 @@ func (b *builder) forced(p *Plan) error {
 		for _, n := range slices.Backward(p.nodes) {
 			if _, empty := n.(*NoResults); empty && len(b.whole.Assumptions) > 0 {
 				return // for these parameters the loops below do not run
+			}
+			if x, ok := n.(*Index); ok && x.unmetHint != nil {
+				(&lowering{b: b}).warn(x.unmetHint.Pos, "forceIndexHint: the geo index %s of %s is used instead of %s; correct or remove the hint",
+					x.Accesses[0].Index.Name, x.Collection.Name, cut(strings.Join(x.unmetHint.Indexes, ", ")))
 			}
 			scan, ok := n.(*EnumerateCollection)
 			if !ok || scan.Hint == nil || !scan.Hint.Force || err != nil {
@@ -317,11 +332,7 @@ func (b *builder) useIndex(p *Plan, i int, scan *EnumerateCollection) bool {
 		p.nodes[i] = &Index{Collection: scan.Collection, Fetch: scan.Fetch, Accesses: several, guess: total.rows}
 		return true
 	}
-	cost := math.Inf(1)
-	if best != nil {
-		cost = best.cost
-	}
-	if b.useGeo(p, i, scan, r, facts, cost) {
+	if b.useGeo(p, i, scan, r, facts, best) {
 		return true
 	}
 	if best == nil {

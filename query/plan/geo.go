@@ -180,12 +180,27 @@ func (b *builder) geoSort(out *geoAsk, p *Plan, i int, scan *EnumerateCollection
 	}
 }
 
-// useGeo reads documents by place when that is the cheapest way.
-func (b *builder) useGeo(p *Plan, i int, scan *EnumerateCollection, r reader, facts []fact, best float64) bool {
+// withHintedIndexes returns a scan of a copy of the collection that has only the indexes which the hint names.
+func withHintedIndexes(scan *EnumerateCollection) *EnumerateCollection {
+	out, c := *scan, *scan.Collection
+	c.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), func(x *rows.Index) bool { return !scan.Hint.names(x) })
+	out.Collection = &c
+	return &out
+}
+
+// useGeo reads documents by place when the hint asks for it, or when that is cheaper than a scan and than best, which may be nil.
+func (b *builder) useGeo(p *Plan, i int, scan *EnumerateCollection, r reader, facts []fact, best *candidate) bool {
 	if b.off["geo-index"] {
 		return false
 	}
-	ask := b.geoQuestion(p, i, scan, r, facts)
+	var ask *geoAsk
+	if scan.Hint != nil {
+		ask = b.geoQuestion(p, i, withHintedIndexes(scan), r, facts)
+	}
+	hinted := ask != nil
+	if !hinted && (best == nil || !scan.Hint.names(best.access.Index)) {
+		ask = b.geoQuestion(p, i, scan, r, facts)
+	}
 	if ask == nil {
 		return false
 	}
@@ -196,7 +211,7 @@ func (b *builder) useGeo(p *Plan, i int, scan *EnumerateCollection, r reader, fa
 	} else if l := b.limitAbove(p, slices.Index(p.nodes, Node(ask.sort))); ask.sort != nil && l != nil {
 		found = min(size, b.atMost(size, b.wanted(l))*2)
 	}
-	if found*costRow*2 > best || found*costRow > size*costScan && ask.sort == nil {
+	if best != nil && found*costRow*2 > best.cost || !hinted && found*costRow > size*costScan && ask.sort == nil {
 		return false
 	}
 	access := ask.access
@@ -213,9 +228,13 @@ func (b *builder) useGeo(p *Plan, i int, scan *EnumerateCollection, r reader, fa
 	if ask.sort != nil {
 		p.drop(ask.sort)
 	}
-	p.nodes[i] = &Index{
+	node := &Index{
 		Collection: scan.Collection, Fetch: scan.Fetch, Accesses: []Access{{Index: ask.index, Geo: &access}}, guess: found,
 	}
+	if !hinted && scan.Hint != nil && scan.Hint.Force {
+		node.unmetHint = scan.Hint
+	}
+	p.nodes[i] = node
 	b.note("geo-index")
 	return true
 }

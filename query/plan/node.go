@@ -91,7 +91,8 @@ type Index struct {
 	Covering   bool     // the projections are read from the entries alone
 	Limit      ast.Expr // no more rows than this are wanted
 
-	guess float64 // how many documents are found each time
+	guess     float64 // how many documents are found each time
+	unmetHint *Hint   // a forced hint in whose place a geo index is used
 }
 
 // Access is one way into an index. Exactly one of Keys, Persistent, Edge, Geo and Fulltext is set.
