@@ -12,7 +12,7 @@ func (g *Graph) AllShortestPaths(start, target string) (Paths, error) {
 	if err != nil || p == nil {
 		return none{}, err
 	}
-	return g.KPaths(start, target, len(p.Edges), len(p.Edges))
+	return g.boundedPaths(start, target, len(p.Edges), len(p.Edges), true)
 }
 
 type none struct{}
@@ -27,12 +27,22 @@ func (g *Graph) KPaths(start, target string, low, high int) (Paths, error) {
 		return nil, fmt.Errorf("%w: the length goes from %d to %d", ErrOptions, low, high)
 	}
 	g.share()
+	return g.boundedPaths(start, target, low, high, false)
+}
+
+// boundedPaths gives the paths of low to high edges. With bidirectional it measures distances from both ends, in the order of
+// meet, and so over the edges that meet has already read.
+func (g *Graph) boundedPaths(start, target string, low, high int, bidirectional bool) (Paths, error) {
 	from, to, err := g.ends(start, target)
 	if err != nil {
 		return nil, err
 	}
 	k := &kpaths{graph: g, to: to, low: low, high: high}
-	if err := k.measure(); err != nil {
+	there := &wave{reached: map[Vertex]reached{from: {}}}
+	if bidirectional {
+		there.front = []Vertex{from}
+	}
+	if err := k.measure(there); err != nil {
 		return nil, err
 	}
 	if k.far(from, high) {
@@ -61,16 +71,26 @@ type cursor struct {
 	at    int
 }
 
-// measure finds how far vertices are from the target.
-func (k *kpaths) measure() error {
+// measure finds how far vertices are from the target. A wave from the start advances whenever its front is not the larger one.
+// Once both sides together span the longest path, the edges that this wave has followed are all that can still matter.
+func (k *kpaths) measure(there *wave) error {
+	into := map[Vertex][]half{}
 	k.distance = map[Vertex]int{k.to: 0}
 	front := []Vertex{k.to}
 	for depth := 1; depth <= k.high && len(front) > 0; depth++ {
+		for int(there.depth)+depth <= k.high && len(there.front) > 0 && len(there.front) <= len(front) {
+			if err := k.advance(there, into); err != nil {
+				return err
+			}
+		}
 		var next []Vertex
 		for _, v := range front {
-			list, err := k.graph.neighbours(v, true)
-			if err != nil {
-				return err
+			list := into[v]
+			if int(there.depth)+depth <= k.high {
+				var err error
+				if list, err = k.graph.neighbours(v, true); err != nil {
+					return err
+				}
 			}
 			for _, h := range list {
 				if err := k.graph.step(); err != nil {
@@ -88,6 +108,22 @@ func (k *kpaths) measure() error {
 		front = next
 	}
 	return nil
+}
+
+// advance spreads the wave from the start by one step, and records the edges that it follows by the vertex that they lead into.
+func (k *kpaths) advance(there *wave, into map[Vertex][]half) error {
+	front := there.front
+	if _, _, err := k.graph.spread(there, &wave{}); err != nil {
+		return err
+	}
+	edges := 0
+	for _, v := range front {
+		for _, h := range k.graph.away[v] {
+			into[h.other] = append(into[h.other], half{h.edge, v})
+			edges++
+		}
+	}
+	return k.graph.grow(8*edges + waveBytes*len(there.front))
 }
 
 func (k *kpaths) far(v Vertex, left int) bool {

@@ -182,3 +182,16 @@ func TestPathsFail(t *testing.T) {
 		}
 	}
 }
+
+func TestAllShortestPathsSkipOtherEdgesIntoTheTarget(t *testing.T) {
+	t.Parallel()
+	m := &memory{directions: "o", arcs: []arc{{0, "x", "v/a", "v/b", 1}, {0, "y", "v/b", "v/hub", 1}}}
+	for i := range 100 {
+		m.arcs = append(m.arcs, arc{0, fmt.Sprint("e", i), fmt.Sprint("v/", i), "v/hub", 1})
+	}
+	g := New(Config{Source: m})
+	paths, err := g.AllShortestPaths("v/a", "v/hub")
+	if got, _ := gather(t, g, paths, err); len(got) != 1 || g.Edges() != 2 {
+		t.Errorf("found %q after reading %d edges, want one path and 2 edges", got, g.Edges())
+	}
+}
