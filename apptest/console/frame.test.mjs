@@ -482,3 +482,22 @@ test('a tab in the background keeps no stream', { timeout: 60_000 }, async ({ pa
   await until(() => streams.length === before + 1, 'the stream goes on')
   await until(() => page.getByTestId('location').getAttribute('data-state').then((state) => state === 'open'), 'open')
 })
+
+test('signing in again keeps the tenant, and takes an e-mail address', async ({ page, open, api, shot }) => {
+  await api('POST', '/_api/tenant', { name: 'acme', email: 'kim@acme.example', passwd: 'hay stack' })
+  await open('data')
+  for (const user of ['root', 'kim@acme.example']) {
+    await page.evaluate(() => sessionStorage.setItem('selvedge.credential', JSON.stringify({ kind: 'token', value: 'expired', tenant: 'acme', user: 'root' })))
+    await page.route('**/key/validate', (route) => route.fulfill({ json: {} }), { times: 1 }) // the token expires after the page has loaded
+    await page.reload()
+    const dialog = page.getByTestId('signin-dialog')
+    assert.equal(await dialog.getByTestId('signin-tenant').inputValue(), 'acme')
+    await shot(page, 'signin-again')
+    await dialog.getByTestId('signin-user').fill(user)
+    await dialog.getByTestId('signin-password').fill('hay stack')
+    await dialog.getByTestId('signin-submit').click()
+    await page.getByTestId('page-data').waitFor()
+    await page.getByTestId('account').click()
+    await page.getByText('root of acme').waitFor()
+  }
+})

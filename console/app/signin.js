@@ -127,9 +127,16 @@ function field(label, props) {
 function form(before) {
   const user = field('User or e-mail address', { name: 'user', autocomplete: 'username', required: true, value: before?.user ?? '', data: { testid: 'signin-user' } })
   const password = field('Password', { name: 'password', type: 'password', autocomplete: 'current-password', data: { testid: 'signin-password' } })
-  const tenant = field('Tenant (only where there are several)', { name: 'tenant', autocomplete: 'organization', data: { testid: 'signin-tenant' } })
+  const tenant = field('Tenant (only where there are several)', { name: 'tenant', autocomplete: 'organization', value: before?.tenant ?? '', data: { testid: 'signin-tenant' } })
   const key = field('API key', { name: 'apikey', type: 'password', autocomplete: 'off', required: true, placeholder: 'TENANT.KEYID.SECRET', data: { testid: 'signin-key' } })
   const input = (label) => label.querySelector('input')
+  // With a tenant, an e-mail address counts as a user name. So typing one clears the prefilled tenant.
+  let tenantEdited = false
+  tenant.addEventListener('input', () => { tenantEdited = true })
+  user.addEventListener('input', () => {
+    const name = input(user).value.trim()
+    if (before?.tenant && !tenantEdited) input(tenant).value = name.includes('@') && name !== before.user ? '' : before.tenant
+  })
   const ways = tabs([
     { id: 'user', label: 'User', testid: 'signin-by-user', render: (panel) => panel.append(h('div', { class: 'col' }, user, password, tenant, h('p', { class: 'muted' }, 'The first user of a planet is called root.'))) },
     { id: 'key', label: 'API key', testid: 'signin-by-key', render: (panel) => panel.append(h('div', { class: 'col' }, key, h('p', { class: 'muted' }, 'It was printed when the planet started, or given to you by its owner.'))) },
