@@ -501,3 +501,15 @@ test('signing in again keeps the tenant, and takes an e-mail address', async ({ 
     await page.getByText('root of acme').waitFor()
   }
 })
+
+test('Option and a digit type a character in the fields of a Mac', async ({ page, open }) => {
+  await open('query')
+  const isTyped = (target) => target.evaluate((node) => node.dispatchEvent(new KeyboardEvent('keydown', { key: '#', code: 'Digit3', altKey: true, bubbles: true, composed: true, cancelable: true })))
+  const runOn = (platform) => page.evaluate((value) => { Object.defineProperty(navigator, 'platform', { value, configurable: true }) }, platform)
+  const editor = page.getByTestId('query-editor').getByRole('textbox')
+  await runOn('MacIntel')
+  assert.equal(await isTyped(editor), true)
+  assert.equal(await isTyped(page.locator('main')), false)
+  await runOn('Win32')
+  assert.equal(await isTyped(editor), false)
+})
