@@ -207,7 +207,7 @@ export class EditPanel {
     const other = [...this.wanted].map((name) => model.locations.get(name)).find((one) => one && consoleOf(one.url))
     this.phase = 'done'
     this.summary.replaceChildren(h('p', null, visible(`The fabric is no longer at ${context.location}, to which you are connected.`)),
-      ...(other ? [h('a', { href: consoleOf(other.url), rel: 'noopener' }, visible(`Open the console of ${placeName(other)}`))] : []))
+      ...(other ? [h('a', { href: consoleOf(other.url, context.fabric), rel: 'noopener' }, visible(`Open the console of ${placeName(other)}`))] : []))
   }
 
   destroy() {

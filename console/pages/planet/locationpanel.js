@@ -175,7 +175,7 @@ export class LocationPanel {
     const events = this.tools.notables.of(one.name)
     show(this.eventsEmpty, events.length === 0)
     this.events.set(events)
-    const address = consoleOf(one.url)
+    const address = consoleOf(one.url, one.member ? this.tools.context.fabric : undefined)
     mark(this.console, 'href', address)
     show(this.console, Boolean(address))
     this.offerIsolation()

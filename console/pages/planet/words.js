@@ -1,5 +1,6 @@
 // Figures of the planet as words.
 
+import { href, systemFabric } from '../../app/router.js'
 import { count, visible } from '../../app/text.js'
 import { millisOf } from './model.js'
 
@@ -28,11 +29,11 @@ export const meanings = {
 }
 
 /** The address of another location's console, or null when it is no address of the web. */
-export function consoleOf(url, page = 'planet') {
+export function consoleOf(url, fabric = systemFabric) {
   try {
     const u = new URL(url)
     if (u.protocol !== 'http:' && u.protocol !== 'https:') return null
-    return `${u.origin}/console/${page}`
+    return u.origin + href('planet', [], {}, fabric)
   } catch {
     return null
   }
