@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { gzipSync } from 'node:zlib'
 import { start, test, until } from './harness.mjs'
+import { workbook } from './workbook.mjs'
 
 const { api } = await start({ locations: 'fra' })
 
@@ -213,4 +214,16 @@ test('a table with a title, semicolons and decimal commas is imported as it is',
   await id(page, 'data-import-done').waitFor()
   const { result } = await api('POST', '/cursor', { query: 'RETURN SUM(FOR u IN umsatz RETURN u.Umsatz)' })
   assert.deepEqual(result, [200 * 1000.5 + 199 * 100])
+})
+
+// imported runs the import and returns the sorted values of one field.
+async function imported(page, collection, field) {
+  await id(page, 'data-import-start').click()
+  await id(page, 'data-import-done').waitFor()
+  return (await api('GET', `/export/${collection}`)).result.map((row) => row[field]).sort()
+}
+
+test('each column of a workbook gets one type', async ({ page, open }) => {
+  await choose(page, open, 'mixed', file('mixed.xlsx', workbook({ one: [['n', 'code'], [1, 7], [2, 'A8']] })))
+  assert.deepEqual(await imported(page, 'mixed', 'code'), ['7', 'A8'])
 })

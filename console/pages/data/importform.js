@@ -97,7 +97,7 @@ export class ImportForm {
   /** The parameters that say how the file is read. */
   readingQuery() {
     const query = Object.fromEntries(Object.entries(this.reading).filter(([name, { control }]) => control.value !== '' && this.applies(name)).map(([name, { control }]) => [name, control.value]))
-    const types = [...(this.format() === 'csv' ? ['auto'] : []), ...[...this.types].map(([name, type]) => `${name}=${type}`)]
+    const types = [...(FORMATS_OF.types.includes(this.format()) ? ['auto'] : []), ...[...this.types].map(([name, type]) => `${name}=${type}`)]
     if (types.length > 0) query.types = list(types)
     if (!this.applies('columns')) return query
     if (!this.header.box.checked) query.columns ??= Array.from({ length: this.columnCount }, (_, i) => `column${i + 1}`).join(',')
