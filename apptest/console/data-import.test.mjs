@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { gzipSync } from 'node:zlib'
 import { start, test, until } from './harness.mjs'
-import { workbook } from './workbook.mjs'
+import { workbook, zip } from './workbook.mjs'
 
 const { api } = await start({ locations: 'fra' })
 
@@ -226,4 +226,32 @@ async function imported(page, collection, field) {
 test('each column of a workbook gets one type', async ({ page, open }) => {
   await choose(page, open, 'mixed', file('mixed.xlsx', workbook({ one: [['n', 'code'], [1, 7], [2, 'A8']] })))
   assert.deepEqual(await imported(page, 'mixed', 'code'), ['7', 'A8'])
+})
+
+test('given column names replace the header of the chosen sheet', async ({ page, open }) => {
+  const table = (...towns) => [['n', 'town', 'size'], ...towns.map((town, n) => [n, town, 5])]
+  await choose(page, open, 'sheets', file('sheets.xlsx', workbook({ titled: [['Towns'], [], ...table('Bonn', 'Kiel')], plain: table('Aue', 'Hof', 'Ulm') })))
+  await id(page, 'data-import-detected').getByText('column names in line 3').waitFor()
+  await page.getByText('Change how the file is read').click()
+  await id(page, 'data-import-columns').fill('rank,city,area')
+  await id(page, 'data-import-sheet').fill('plain')
+  await id(page, 'data-import-sheet').blur()
+  await id(page, 'data-import-preview').getByText('Ulm').waitFor()
+  assert.deepEqual(await imported(page, 'sheets', 'city'), ['Aue', 'Hof', 'Ulm'])
+})
+
+test('a file without a header may repeat a value in its first row', async ({ page, open, shot }) => {
+  await choose(page, open, 'headerless', file('towns.csv', '1,1,Ulm\n2,5,Hof'))
+  await id(page, 'data-error').waitFor()
+  await id(page, 'data-import-header').uncheck()
+  assert.deepEqual(await imported(page, 'headerless', 'column3'), ['Hof', 'Ulm'])
+  await shot(page, 'data-import-headerless')
+})
+
+test('one of several files in an archive can be chosen', async ({ page, open }) => {
+  await choose(page, open, 'archived', file('towns.zip', zip({ 'a.csv': 'n,town\n1,Ulm\n', 'b.csv': 'n,town\n2,Hof\n' })))
+  await id(page, 'data-error').waitFor()
+  await id(page, 'data-import-member').fill('b.csv')
+  await id(page, 'data-import-member').blur()
+  assert.deepEqual(await imported(page, 'archived', 'town'), ['Hof'])
 })

@@ -70,11 +70,12 @@ class ImportView {
     const { signal } = this.previewing = scope(this.signal)
     replace(this.report) // it was about other options
     try {
-      const read = () => dryRun(host.api, this.file, { collection: host.name, ...form.readingQuery() }, signal)
+      const read = (/** @type {import('./upload.js').Query} */ query = form.readingQuery()) => dryRun(host.api, this.file, { collection: host.name, ...query }, signal)
+      await form.measureTable(read)
       const asked = JSON.stringify(form.readingQuery())
       let preview = await read()
       if (signal.aborted) return
-      form.detectedFormat = preview.detected.format
+      form.setDetected(preview.detected)
       if (JSON.stringify(form.readingQuery()) !== asked) preview = await read() // the options depend on the format
       if (signal.aborted) return
       form.show(preview)

@@ -8,6 +8,7 @@ import { columnNames } from './upload.js'
 /** @typedef {import('./upload.js').Preview} Preview */
 
 const GENERATED = 'generated, or _key of the row'
+const HEADER_ATTEMPTS = 5 // lines that are tried as a header to count the columns
 
 /** The choices for what the location detects, by the name of the parameter. */
 const CHOICES = {
@@ -34,7 +35,8 @@ export class ImportForm {
   preview = null
   /** @type {Map<string, string>} the types that the user has chosen, by column */
   types = new Map()
-  // Of the header that was detected last. Given column names make the location look for none.
+  // The result of measureTable, and the options for which it holds.
+  measuredWith = ''
   linesAboveRows = 1
   columnCount = 0
   keyChosen = false
@@ -94,9 +96,47 @@ export class ImportForm {
 
   format() { return this.reading.format.control.value || this.detectedFormat }
 
+  /** Records the format that a dry run has found, which decides what options apply. @param {import('./upload.js').Detected} detected */
+  setDetected({ format, compression = '' }) {
+    this.detectedFormat = format
+    this.compression = compression
+  }
+
+  /** The reading options that are filled in and apply to the format. */
+  entered() {
+    return Object.fromEntries(Object.entries(this.reading).filter(([name, { control }]) => control.value !== '' && this.applies(name)).map(([name, { control }]) => [name, control.value]))
+  }
+
+  /**
+   * Finds where the header ends or how many columns there are, if readingQuery needs that. It takes a dry run of its own,
+   * because the location detects neither when it is given column names.
+   * @param {(query: import('./upload.js').Query) => Promise<Preview>} read makes a dry run
+   */
+  async measureTable(read) {
+    const { columns, skipLines, format, member, sheet, encoding, delimiter } = this.entered()
+    const query = { skipLines, format, member, sheet, encoding, delimiter }
+    const hasHeader = this.header.box.checked
+    const needed = this.applies('columns') && (hasHeader ? columns && !skipLines : !columns)
+    const options = JSON.stringify([hasHeader, query])
+    if (!needed || options === this.measuredWith) return
+    let detected
+    // A row that repeats a value is refused as a header, but the next row has as many columns.
+    for (let line = 0; !detected && line < (hasHeader ? 1 : HEADER_ATTEMPTS); line++) {
+      try {
+        detected = (await read(line === 0 ? query : { ...query, skipLines: Number(skipLines ?? 0) + line })).detected
+      } catch (error) {
+        if (error.code !== 'bad-file') throw error // the preview reports a bad file
+      }
+    }
+    if (detected) this.setDetected(detected)
+    this.measuredWith = options
+    this.linesAboveRows = detected?.linesAboveRows ?? 1
+    this.columnCount = detected?.columns?.length ?? 0
+  }
+
   /** The parameters that say how the file is read. */
   readingQuery() {
-    const query = Object.fromEntries(Object.entries(this.reading).filter(([name, { control }]) => control.value !== '' && this.applies(name)).map(([name, { control }]) => [name, control.value]))
+    const query = this.entered()
     const types = [...(FORMATS_OF.types.includes(this.format()) ? ['auto'] : []), ...[...this.types].map(([name, type]) => `${name}=${type}`)]
     if (types.length > 0) query.types = list(types)
     if (!this.applies('columns')) return query
@@ -117,7 +157,6 @@ export class ImportForm {
   /** Shows what a dry run has found. Null stands for one that failed, and opens the options that may correct it. @param {Preview | null} preview */
   show(preview) {
     this.preview = preview
-    if (preview) Object.assign(this, { detectedFormat: preview.detected.format, compression: preview.detected.compression ?? '' })
     this.start.disabled = !preview
     this.details.open ||= !preview
     for (const [name, { node }] of Object.entries(this.reading)) node.hidden = !this.applies(name)
@@ -126,7 +165,6 @@ export class ImportForm {
     this.showEdgeNotes()
     if (!preview) return
     const { detected } = preview
-    if (detected.headerLine) Object.assign(this, { linesAboveRows: detected.linesAboveRows, columnCount: detected.columns?.length ?? 0 })
     for (const name of /** @type {(keyof typeof CHOICES)[]} */ (Object.keys(CHOICES))) {
       const { control } = this.reading[name]
       if (control.value === '') control.firstChild.textContent = detected[name] ? `detected: ${choiceTitle(name, detected[name])}` : 'detect'
