@@ -70,7 +70,7 @@ export class ImportForm {
     this.from = input('data-import-from', { placeholder: 'places', oninput: () => this.showEdgeNotes() })
     this.to = input('data-import-to', { placeholder: 'places', oninput: () => this.showEdgeNotes() })
     this.overwrite = checkbox('data-import-overwrite', 'Empty the collection first')
-    this.stop = checkbox('data-import-stop', 'Stop at the first rejected row')
+    this.stop = checkbox('data-import-stop', 'Stop after the first batch with a rejected row (up to 5,000 rows)')
     this.start = button('data-import-start', 'Import', start, { kind: 'primary', disabled: true })
     this.notes = h('div', { class: 'col', role: 'status' })
     this.summary = h('p', { data: { testid: 'data-import-detected' } })
