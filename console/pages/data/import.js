@@ -169,16 +169,19 @@ class ImportView {
     const report = error ? (error.body?.rows === undefined ? null : error.body) : JSON.parse(text)
     host.store.count(host.name).catch(() => {}) // only the figure at the side is old then
     host.kept.reload?.()
-    host.context.announce(error ? 'The import has ended before the end of the file' : 'The import is complete')
+    const undecided = report?.undecided > 0
+    host.context.announce(error || undecided ? 'The import is incomplete' : 'The import is complete')
     if (error && !cancelled && host.lost(error)) return
     const written = report?.created + report?.updated > 0
     if (written) rememberOrder(host, columnNames(form.preview))
-    const again = this.keyless() ? 'The rows have no key, so importing the file again adds them a second time: empty the collection first.' : 'Import the file again with "skip the row" to go on.'
+    const again = this.keyless() ? 'The rows have no key, so importing the file again adds them a second time: empty the collection first.'
+      : `Import the file again${form.duplicate.value === 'error' ? ' with "skip the row"' : ''} to go on.`
     replace(card,
       report ? h('span', { data: { testid: 'data-import-line' } }, counts(report)) : null,
       cancelled ? h('p', { data: { testid: 'data-import-cancelled' } }, `Cancelled. Rows that were written stay. ${again}`) : null,
-      error && !cancelled ? [problem(error), written || error.status === 0 ? h('p', null, `Rows that were written stay. ${again}`) : null] : null,
-      error ? null : h('p', { class: report.errors > 0 ? null : 'data-good', data: { testid: 'data-import-done' } }, `Done in ${ms(took)}${report.errors > 0 ? ', without the rejected rows' : ''}.`),
+      error && !cancelled ? [problem(error), !undecided && (written || error.status === 0) ? h('p', null, `Rows that were written stay. ${again}`) : null] : null,
+      undecided ? h('p', { class: 'data-news', data: { testid: 'data-import-undecided' } }, `The import is incomplete: ${plural(report.undecided, 'row')} may or may not have been written. ${again}`) : null,
+      error || undecided ? null : h('p', { class: report.errors > 0 ? null : 'data-good', data: { testid: 'data-import-done' } }, `Done in ${ms(took)}${report.errors > 0 ? ', without the rejected rows' : ''}.`),
       report ? [changedTypes(form.preview, report), warningList((report.warnings ?? []).filter((warning) => !form.preview.warnings.includes(warning)))] : null,
       written ? this.nextSteps() : null,
       report?.errors > 0 ? rejectedRows(host.name, report, text, host.kind === 'edge' && !(form.from.value.trim() && form.to.value.trim())) : null)

@@ -57,19 +57,20 @@ export function changedTypes(preview, report) {
 }
 
 /** @param {Report} report */
-export function counts({ rows, created, updated, ignored, errors }) {
-  return `${plural(rows, 'row')}: ${count(created)} new, ${count(updated)} changed, ${count(ignored)} skipped, ${count(errors)} rejected`
+export function counts({ rows, created, updated, ignored, errors, undecided = 0 }) {
+  return `${plural(rows, 'row')}: ${count(created)} new, ${count(updated)} changed, ${count(ignored)} skipped, ${count(errors - undecided)} rejected${undecided > 0 ? `, ${count(undecided)} undecided` : ''}`
 }
 
 /**
- * The rows that were rejected.
+ * The rows that were rejected or are undecided.
  * @param {string} collection @param {Report} report @param {string} text the report as the location sent it, with all digits
  * @param {boolean} lacksPrefix whether the rows are edges and a collection of their ends was not given
  */
-export function rejectedRows(collection, { errors, badRows }, text, lacksPrefix) {
+export function rejectedRows(collection, { errors, undecided = 0, badRows }, text, lacksPrefix) {
   const messages = badRows.map((row) => row.errorMessage).join('\n')
   const file = () => new Blob([elements(member(text, 'badRows')).join('\n') + '\n'], { type: 'application/x-ndjson' })
-  return [h('h4', null, `${plural(errors, 'row')} rejected`),
+  const verdict = [errors > undecided && 'rejected', undecided > 0 && 'undecided'].filter(Boolean).join(' or ')
+  return [h('h4', null, `${plural(errors, 'row')} ${verdict}`),
     lacksPrefix && /needs _(from|to)/.test(messages) ? h('p', { data: { testid: 'data-import-ends' } }, 'If _from or _to is only a key, enter its collection in "Collection of _from" or "Collection of _to" above.') : null,
     /unique constraint/.test(messages) ? h('p', { data: { testid: 'data-import-there' } }, 'Some keys exist already. "If the key exists" above says what happens to such rows.') : null,
     h('ul', { class: 'data-failed', data: { testid: 'data-import-failed' } }, badRows.slice(0, SHOWN_BAD_ROWS).map((row) => h('li', null, badRowText(row)))),
