@@ -268,3 +268,36 @@ test('undecided rows are not reported as rejected', async ({ page, open, shot })
   await id(page, 'data-import-report').scrollIntoViewIfNeeded()
   await shot(page, 'data-import-undecided')
 })
+
+// leaveImport starts an import, opens another page, and returns the upload, which has not reached the location yet.
+async function leaveImport(page, open, collection) {
+  await choose(page, open, collection, file('orders.csv', orders))
+  let upload = null
+  await page.route(/details=true/, (route) => { upload = route })
+  await id(page, 'data-import-start').click()
+  await until(() => upload, 'the upload starts')
+  await id(page, 'nav-system').click()
+  await id(page, 'page-system').waitFor()
+  return upload
+}
+
+test('an import continues when its tab is left', async ({ page, open, shot }) => {
+  const upload = await leaveImport(page, open, 'left')
+  await page.goBack()
+  await id(page, 'data-import-cancel').waitFor()
+  await id(page, 'data-tab-documents').click()
+  await upload.continue()
+  await id(page, 'toast').getByText('3 rows: 3 new').waitFor()
+  await id(page, 'data-tab-import').click()
+  await id(page, 'data-import-done').waitFor()
+  await shot(page, 'data-import-left')
+  assert.equal(await counted('left'), 3)
+})
+
+test('an import stops when another user signs in', async ({ page, open, planet }) => {
+  await leaveImport(page, open, 'stopped')
+  await page.evaluate((key) => { location.hash = `apikey=${key}` }, planet.key)
+  await id(page, 'confirm-action').click()
+  await id(page, 'toast').getByText('An import was stopped').waitFor()
+  assert.equal(await counted('stopped'), 0)
+})

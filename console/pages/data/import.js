@@ -1,6 +1,7 @@
 // The tab Import. The location reads the file: a dry run gives the preview, and one more upload writes the rows.
 import { ask } from '../../app/asked.js'
 import { h, replace } from '../../app/dom.js'
+import * as session from '../../app/session.js'
 import { bytes, ms, plural } from '../../app/text.js'
 import { hold } from '../../app/unload.js'
 import { button, formDialog, problem, scope } from './parts.js'
@@ -14,10 +15,22 @@ import { columnNames, dryRun, post } from './upload.js'
 
 const COUNT_EVERY = 1000 // milliseconds, while the location writes
 
+/** @typedef {{text?: string, error?: any, cancelled?: boolean}} Outcome */
+
+/** @type {Map<string, ImportView>} the imports that are running or whose report has not been shown, by targetOf */
+const pending = new Map()
+
+/** Identifies the collection and region that a page imports into. @param {any} host */
+const targetOf = ({ api, name, info }) => JSON.stringify([api.fabric, api.scope, name, info?.id])
+
+/** @param {Outcome} outcome @returns {import('./upload.js').Report | null} */
+const reportOf = ({ text, error }) => (error ? (error.body?.rows === undefined ? null : error.body) : JSON.parse(text))
+
 /** @param {any} host the page of a collection */
 export function importView(host) {
   const life = scope(host.signal)
-  const view = new ImportView(host, life.signal)
+  const view = pending.get(targetOf(host)) ?? new ImportView()
+  view.attach(host, life.signal)
   if (host.store.file) view.choose(host.store.file) // chosen before the collection was made for it
   host.store.file = null
   return { node: view.node, close: life.close }
@@ -33,11 +46,10 @@ class ImportView {
   /** @type {Promise<void> | undefined} */
   previewed
   busy = false // from the click on Import until the reply
+  /** @type {(() => void) | null} shows the report of an import that ended while the tab was closed */
+  onReturn = null
 
-  /** @param {any} host @param {AbortSignal} signal */
-  constructor(host, signal) {
-    this.host = host
-    this.signal = signal
+  constructor() {
     this.chooser = h('input', { type: 'file', class: 'sr-only', tabindex: '-1', data: { testid: 'data-import-file' }, aria: { label: 'File to import' }, onchange: () => this.choose(this.chooser.files[0]) })
     const drop = h('div', {
       class: 'data-drop',
@@ -49,6 +61,14 @@ class ImportView {
     this.preview = h('div', { class: 'col' })
     this.report = h('div', { class: 'col' })
     this.node = h('div', { class: 'col', data: { testid: 'data-import' } }, drop, this.options, this.report, this.preview)
+  }
+
+  /** Binds the view to the tab that shows it. @param {any} host @param {AbortSignal} signal ends when the user leaves the tab */
+  attach(host, signal) {
+    this.host = host
+    this.signal = signal
+    if (this.onReturn) queueMicrotask(this.onReturn) // after the tab is in the page
+    this.onReturn = null
   }
 
   /** @param {File | undefined} file */
@@ -126,10 +146,11 @@ class ImportView {
 
   async upload() {
     const { host, file, form } = this
-    const request = scope(this.signal)
+    const request = new AbortController() // outlives the tab, because stopping would leave a part of the rows
+    const release = this.keepPending(request)
     const bar = h('progress', { max: String(file.size || 1), value: '0', aria: { label: 'Import' }, data: { testid: 'data-import-progress' } })
     const line = h('span', { data: { testid: 'data-import-line' } }, 'Sending the file')
-    const card = h('section', { class: 'card col' }, h('div', { class: 'row' }, bar, button('data-import-cancel', 'Cancel', request.close)), line)
+    const card = h('section', { class: 'card col' }, h('div', { class: 'row' }, bar, button('data-import-cancel', 'Cancel', () => request.abort())), line)
     replace(this.report, card)
     this.report.scrollIntoView({ block: 'nearest' })
     this.setRunning(true)
@@ -145,9 +166,43 @@ class ImportView {
     const query = { collection: host.name, fileName: file.name, ...form.readingQuery(), ...form.writingQuery() }
     const outcome = await post(host.api, file, query, request.signal, onUpload).then((text) => ({ text }), (error) => ({ error, text: error.text, cancelled: request.signal.aborted }))
     clearInterval(counting)
-    request.close()
+    request.abort()
     this.setRunning(false)
-    if (!this.signal.aborted) this.showOutcome(card, outcome, performance.now() - began)
+    const took = performance.now() - began
+    const show = () => { release(); this.showOutcome(card, outcome, took) }
+    if (!this.signal.aborted) return show()
+    this.onReturn = show
+    this.toastOutcome(outcome)
+  }
+
+  /** Keeps the view for the user's return until the returned function is called. A change of user stops the import. @param {AbortController} request */
+  keepPending(request) {
+    const target = targetOf(this.host)
+    const user = session.current()
+    const release = () => { pending.delete(target); unsubscribe() }
+    const unsubscribe = session.subscribe((next) => {
+      if (session.same(user, next)) return
+      release()
+      request.abort()
+    })
+    pending.set(target, this)
+    return release
+  }
+
+  /** Reports the end of an import whose tab the user has left. @param {Outcome} outcome */
+  toastOutcome(outcome) {
+    const { name, context, signal } = this.host
+    if (outcome.cancelled) return context.toast('bad', 'An import was stopped because the user changed. Rows that were written stay.')
+    if (!signal.aborted) this.reloadCollection()
+    const report = reportOf(outcome)
+    const state = outcome.error || report.undecided > 0 ? 'incomplete' : 'done'
+    context.toast(outcome.error || report.errors > 0 ? 'bad' : 'good', `The import into ${name} is ${state}. ${report ? `${counts(report)}. ` : ''}Its tab Import has the report.`)
+  }
+
+  reloadCollection() {
+    const { name, store, kept } = this.host
+    store.count(name).catch(() => {}) // only the figure at the side is old then
+    kept.reload?.()
   }
 
   /** @param {boolean} running */
@@ -158,17 +213,16 @@ class ImportView {
 
   /** @param {HTMLElement} line @param {AbortSignal} signal */
   showCount(line, signal) {
+    if (this.signal.aborted) return
     const { name, kind, store } = this.host
     store.count(name, signal).then((n) => { line.textContent = `The location is writing the rows: ${name} has ${plural(n, KINDS[kind].one, KINDS[kind].word)}` }, () => {}) // the import reports its own failure
   }
 
-  /** @param {HTMLElement} card @param {{text?: string, error?: any, cancelled?: boolean}} outcome @param {number} took */
+  /** @param {HTMLElement} card @param {Outcome} outcome @param {number} took */
   showOutcome(card, { text, error, cancelled }, took) {
     const { host, form } = this
-    /** @type {import('./upload.js').Report | null} */
-    const report = error ? (error.body?.rows === undefined ? null : error.body) : JSON.parse(text)
-    host.store.count(host.name).catch(() => {}) // only the figure at the side is old then
-    host.kept.reload?.()
+    const report = reportOf({ text, error })
+    this.reloadCollection()
     const undecided = report?.undecided > 0
     host.context.announce(error || undecided ? 'The import is incomplete' : 'The import is complete')
     if (error && !cancelled && host.lost(error)) return
