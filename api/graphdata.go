@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -105,11 +106,11 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 		return s.Write(ctx, c, op, collection, key, doc, o)
 	}
 	w, err := prepare(c.Fabric, op.fabric(), collection, key, doc, o)
-	if err != nil {
+	if err := cmp.Or(c.checkWriteLevel(collection), err); err != nil {
 		return WriteReply{}, err
 	}
 	var reply WriteReply
-	revise, err := s.atomically(ctx, c, rows.CommitOptions{}, func(j *joined) error {
+	revise, err := s.atomically(ctx, c, rows.CommitOptions{Async: o.Sync == SyncFalse}, func(j *joined) error {
 		if op != OpRemove {
 			if err := j.checkEnds(g.definition(collection), doc, op == OpUpdate); err != nil {
 				return err
@@ -134,8 +135,8 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 		}
 		return err
 	})
-	if err != nil {
-		return WriteReply{}, AsError(err)
+	if err != nil { // without MustBeNew: an edge that exists is a duplicate key, not a failed precondition
+		return s.answerWrite(ctx, c, &w, &WriteOptions{Overwrite: o.Overwrite, ReturnOld: o.ReturnOld, ReturnNew: o.ReturnNew}, reply, err)
 	}
 	reply.Rev = string(revise([]byte(reply.Rev)))
 	reply.New = revise(reply.New)

@@ -329,3 +329,23 @@ func TestQueueTime(t *testing.T) {
 		}
 	}
 }
+
+func TestEdgesTakeTheOptionsOfDocuments(t *testing.T) {
+	t.Parallel()
+	const edges, edge = base + "/graph/social/edge/knows", `{"_key":"e","_from":"person/ann","_to":"person/cid"}`
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"knows","type":3,"allowAsync":true}`)
+	w.good(202, "POST", base+"/graph", knowsGraph)
+	w.good(202, "POST", base+"/document/person", peopleAndEdges)
+	w.good(202, "POST", edges, `{"_key":"e","_from":"person/ann","_to":"person/bob"}`)
+	if a := w.call("POST", edges+"?overwriteMode=ignore&returnNew=true", edge); a.status != 202 || !strings.Contains(a.body, "person/bob") {
+		t.Errorf("overwriteMode=ignore: %d %s", a.status, a.body)
+	}
+	w.bad(409, 1210, "POST", edges, edge, "If-None-Match", "*")
+	if a := w.call("PUT", edges+"/e", edge, "Selvedge-Consistency", "strong"); a.status != 400 || !strings.Contains(a.body, "is not strong") {
+		t.Errorf("a strong write: %d %s", a.status, a.body)
+	}
+	w.good(200, "GET", base+"/audit?limit=1", "") // flushes the audit log, whose commits could stall first
+	defer w.disks["demo/_system"].stall()()
+	w.good(202, "PATCH", edges+"/e?waitForSync=false", `{"n":1}`)
+}
