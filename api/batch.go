@@ -197,7 +197,7 @@ func (c *Call) step(p *Operation) (fabric.Write, error) {
 	case "replace":
 		return prepare(c.Fabric, fabric.Replace, p.Collection, p.Key, p.Document, &o)
 	case "remove":
-		return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, value.Null(), &o)
+		return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, p.Document, &o)
 	case "upsert":
 		o.Overwrite = OverwriteReplace
 		return prepare(c.Fabric, fabric.Insert, p.Collection, p.Key, p.Document, &o)
@@ -206,7 +206,7 @@ func (c *Call) step(p *Operation) (fabric.Write, error) {
 			return fabric.Write{}, err
 		}
 		if p.Kind == "kvdelete" {
-			return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, value.Null(), &o)
+			return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, p.Document, &o)
 		}
 		doc, err := pairDocument(p.Document)
 		if err != nil {

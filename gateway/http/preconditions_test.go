@@ -116,3 +116,22 @@ func TestKeyValueDeletes(t *testing.T) {
 		t.Errorf("%s entries are left", n)
 	}
 }
+
+func TestBatchRemovalsCheckTheRevisionOfTheirDocument(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/kv/k", "")
+	for _, op := range []string{"remove", "kvdelete"} {
+		set := func(n string) string {
+			return field(t, w.good(202, "POST", base+"/document/k?overwrite=true", `{"_key":"a","value":`+n+`}`), "_rev").Str()
+		}
+		remove := func(rev, options string) string {
+			return `{"operations":[{"op":"` + op + `","collection":"k","key":"a","document":{"_rev":"` + rev + `"},"options":{` + options + `}}]}`
+		}
+		stale, current := set("1"), set("2")
+		w.bad(412, 1200, "POST", base+"/batch/atomic", remove(stale, `"ignoreRevs":false`))
+		w.good(202, "POST", base+"/batch/atomic", remove(current, `"ignoreRevs":false`))
+		set("3")
+		w.good(202, "POST", base+"/batch/atomic", remove(stale, ""))
+	}
+}
