@@ -57,9 +57,6 @@ func (b *bulkWrite) add(position int, element value.Value) error {
 	if e := b.undecided[key]; e != nil {
 		return e // this write must not overtake an earlier, undecided write of its key
 	}
-	if element.Kind() != value.KindObject {
-		element = value.Null()
-	}
 	w, err := prepare(b.call.Fabric, b.op.fabric(), b.collection, key, element, b.options)
 	if err == nil && w.Key == "" {
 		w.Fresh, err = b.call.Fabric.NewKey(b.collection)

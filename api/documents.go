@@ -57,6 +57,7 @@ type WriteReply struct {
 	Collection, Key, Rev, OldRev string
 	Old, New                     []byte
 	Created                      bool
+	Ignored                      bool // WriteAll skipped the insert, because its key exists
 	// Provisional says that the write raised an increasing field, and a write at another location may have raised it more.
 	Provisional bool
 	Message     string // the id of a message, which is all that the reply has then
@@ -85,6 +86,9 @@ func (r *WriteReply) AppendJSON(dst []byte) []byte {
 		dst = append(dst, `,"_oldRev":"`...)
 		dst = append(dst, r.OldRev...)
 		dst = append(dst, '"')
+	}
+	if r.Ignored {
+		dst = append(dst, `,"ignored":true`...)
 	}
 	if r.Provisional {
 		dst = append(dst, `,"provisional":true`...)

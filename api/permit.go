@@ -355,6 +355,12 @@ func (j *joined) writeRestricted(w *fabric.Write) (WriteReply, error) {
 	ops := map[fabric.WriteOp]rows.WriteOp{fabric.Insert: rows.Insert, fabric.Update: rows.Update, fabric.Replace: rows.Replace,
 		fabric.Remove: rows.Remove, fabric.Upsert: rows.Overwrite, fabric.UpsertPatch: rows.Merge}
 	result, err := j.view().Write(rows.Write{Op: ops[w.Op], Collection: coll, Key: w.Key, Document: w.Document, IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects})
+	if w.IgnoreExisting && fabric.CodeOf(err) == fabric.KeyExists {
+		if doc, visible, _ := j.get(w.Collection, w.Key); visible { // a document that the caller cannot read stays a conflict
+			shown := value.Lazy(doc.AppendServed(nil))
+			result, err = rows.Written{Key: doc.Key, Old: shown, New: shown}, nil
+		}
+	}
 	if err != nil {
 		return WriteReply{}, err
 	}

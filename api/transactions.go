@@ -430,9 +430,7 @@ func (j *joined) all(writes []fabric.Write) (fabric.Receipt, error) {
 			if i > 0 {
 				j.doom("a call that writes all or nothing failed halfway")
 			}
-			e := AsError(err)
-			e.Index = i
-			return out, e
+			return out, atIndex(i, AsError(err))
 		}
 		out.Results[i] = fabric.Result{Key: r.Key, Rev: r.Rev, OldRev: r.OldRev, Old: r.Old, New: r.New, Created: r.Created}
 	}

@@ -59,6 +59,10 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		return failure(Failed, "reading %s/%s failed", w.Collection, key).from(failed)
 	}
 	r := pendingResult{doc: d, op: w.Op, old: w.ReturnOld, new: w.ReturnNew, created: !d.exists}
+	if w.Op == Insert && w.IgnoreExisting && d.exists && !generated {
+		p.results = append(p.results, r)
+		return nil
+	}
 	if err := precondition(d, &w); err != nil {
 		return err.in(w.Collection, key)
 	}

@@ -271,6 +271,10 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 		return out, err
 	}
 	out = TxWritten{Key: d.key, Old: was.document(d)}
+	if w.Op == Insert && w.IgnoreExisting && was.visible {
+		out.New = out.Old
+		return out, nil
+	}
 	if !d.dirty {
 		return out, nil // the removal of nothing
 	}

@@ -199,7 +199,8 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 		}
 	}
 	insert, write := spread.Request{Method: http.MethodPost, Path: "/document/" + name, Query: url.Values{}, Batch: r.Batch}, s.regions.WriteEach
-	if r.OnDuplicate == "update" || r.OnDuplicate == "replace" { // with overwriteMode=ignore, a skipped row would look like a new one
+	// With overwriteMode=ignore, only the reply of transaction=all tells a skipped row from a new one.
+	if r.OnDuplicate == "update" || r.OnDuplicate == "replace" || r.OnDuplicate == "ignore" && r.Complete {
 		insert.Query.Set("overwriteMode", r.OnDuplicate)
 	}
 	if r.Complete {
@@ -214,11 +215,12 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 	items := make([]api.Item, len(done))
 	for i, item := range done {
 		var reply struct {
-			OldRev string `json:"_oldRev"`
+			OldRev  string `json:"_oldRev"`
+			Ignored bool   `json:"ignored"`
 		}
 		if item.Err == nil {
 			err = cmp.Or(err, json.Unmarshal(item.Text, &reply))
-			items[i].Reply = api.WriteReply{OldRev: reply.OldRev, Created: reply.OldRev == ""}
+			items[i].Reply = api.WriteReply{OldRev: reply.OldRev, Created: reply.OldRev == "" && !reply.Ignored}
 		} else if r.OnDuplicate != "ignore" || item.Err.Code != api.DuplicateKey {
 			items[i].Err = item.Err
 		}

@@ -60,7 +60,7 @@ var shapes = map[string]string{
 			linesAboveHeader?: integer, linesAboveRows?: integer, sheet?: string, columns?: [{name: string, type: string, ...}], ...}}`,
 	"Error": `{error: boolean, code: integer, errorNum: integer, errorCode?: string, errorMessage: string, region?: string, urls?: [string], movedTo?: string, errorHelp?: string, functionError?: {code: string, data: any}, ...}`,
 	"Done":  `{...Ok, result: boolean}`,
-	"Item": `{id?: string, _id?: string, _key?: string, _rev?: string, _oldRev?: string, provisional?: boolean, old?: Document, new?: Document, error?: boolean, errorNum?: integer,
+	"Item": `{id?: string, _id?: string, _key?: string, _rev?: string, _oldRev?: string, ignored?: boolean, provisional?: boolean, old?: Document, new?: Document, error?: boolean, errorNum?: integer,
 		errorCode?: string, errorMessage?: string, code?: integer, index?: integer, present?: any}`,
 	"AuditEntry": `{_key: string, time: string, location: string, operation?: string, outcome: string, status: integer, tenant?: string, user?: string, key?: string,
 		ticket?: boolean, subject?: string, of?: string, fabric?: string, collection?: string, name?: string, address?: string, count?: integer, last?: string, expireAt: integer}`,
