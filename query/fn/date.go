@@ -380,19 +380,18 @@ func (c *Context) clocks(name string, a []value.Value, zones int) (x, y int64, o
 	return x, y, ok
 }
 
-// floored cuts a date down by what the clocks of a time zone show. Short units pass as fast there as elsewhere: going back by
-// the clock could lead to the other one of two hours of the same name.
+// floored cuts a date down by what the clocks of a time zone show. A wall time that occurs twice begins two intervals of
+// a short unit, but only one day.
 func (c *Context) floored(name string, a []value.Value, zone int, short bool, floor func(ms int64) int64) value.Value {
 	in, ok := c.zone(name, a, zone)
 	if !ok {
 		return value.Null()
 	}
 	ms, ok := instant(a[0])
-	local := in.Local(ms)
-	if low := floor(local); short {
-		ms -= local - low
+	if short {
+		ms = in.Floor(ms, floor)
 	} else {
-		ms = in.Instant(low)
+		ms = in.Instant(floor(in.Local(ms)))
 	}
 	if !ok || ms < calendar.Earliest {
 		return c.badDate(name)

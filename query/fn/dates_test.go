@@ -1,6 +1,12 @@
 package fn_test
 
-import "github.com/selvedge-db/selvedge/query/fn"
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/query/fn/calendar"
+	"github.com/selvedge-db/selvedge/value"
+)
 
 var dateCases = []semantic{
 	// Dates.
@@ -77,6 +83,10 @@ var dateCases = []semantic{
 	{`DATE_TRUNC("2024-07-01T21:59Z", "y", "Europe/Berlin")`, `"2023-12-31T23:00:00.000Z"`, 0},
 	{`DATE_TRUNC("2024-10-27T01:30Z", "h", "Europe/Berlin")`, `"2024-10-27T01:00:00.000Z"`, 0},
 	{`DATE_ROUND("2024-07-01T21:59Z", 1, "d", "Europe/Berlin")`, `"2024-06-30T22:00:00.000Z"`, 0},
+	{`DATE_ROUND("2024-03-31T02:00Z", 6, "h", "Europe/Berlin")`, `"2024-03-30T23:00:00.000Z"`, 0},
+	{`DATE_ROUND("2024-03-31T01:30Z", 2, "h", "Europe/Berlin")`, `"2024-03-31T01:00:00.000Z"`, 0},
+	{`DATE_ROUND("2024-10-27T03:00Z", 6, "h", "Europe/Berlin")`, `"2024-10-26T22:00:00.000Z"`, 0},
+	{`DATE_ROUND("9000-07-01", 7e7, "h", "Europe/Berlin")`, `"1969-12-31T23:00:00.000Z"`, 0},
 	{`DATE_ROUND("2024-07-01T21:59Z", 30, "i", "Asia/Kathmandu")`, `"2024-07-01T21:45:00.000Z"`, 0},
 	{`DATE_FORMAT("2024-07-01T21:59Z", "%d.%m. %h:%i %z", "Asia/Tokyo")`, `"2.7. 6:59 2024-07-01T21:59:00.000Z"`, 0},
 	{`DATE_ADD("2024-03-30T12:00Z", 1, "day", "Europe/Berlin")`, `"2024-03-31T11:00:00.000Z"`, 0},
@@ -91,4 +101,30 @@ var dateCases = []semantic{
 	{`DATE_UTCTOLOCAL("2024-07-01", "Europe/Berlin", true).zoneInfo`,
 		`{"name": "CEST", "offset": 7200, "dst": true, "begin": "2024-03-31T01:00:00.000Z", "end": "2024-10-27T01:00:00.000Z"}`, 0},
 	{`DATE_UTCTOLOCAL(0, "UTC", true).zoneInfo`, `{"name": "UTC", "offset": 0, "dst": false, "begin": null, "end": null}`, 0},
+}
+
+func TestDateRoundAcrossOffsetChanges(t *testing.T) {
+	t.Parallel()
+	c := testContext(&warnings{})
+	timestamp := func(v value.Value) int64 { return int64(fn.Call(c, "DATE_TIMESTAMP", []value.Value{v}).Float64()) }
+	for day, zone := range map[string]string{
+		"2024-03-31": "Europe/Berlin", "2024-10-27": "Europe/Berlin", "2024-04-07": "Australia/Lord_Howe", "2024-10-06": "Australia/Lord_Howe",
+		"2024-03-10": "America/Havana", "2024-11-03": "America/Havana", "2011-12-30": "Pacific/Apia", "2041-01-01": "Europe/Berlin",
+	} {
+		for _, minutes := range []int64{7, 45, 60, 90, 120, 360, 1440, 10_000} {
+			round := func(ms int64) int64 {
+				return timestamp(fn.Call(c, "DATE_ROUND", []value.Value{value.Int(ms), value.Int(minutes), value.String("i"), value.String(zone)}))
+			}
+			middle, previous := timestamp(value.String(day)), int64(0)
+			for ms := middle - calendar.DayMs; ms < middle+calendar.DayMs; ms += 600 * calendar.SecondMs {
+				got := round(ms)
+				if got > ms || got < previous || round(got) != got {
+					t.Errorf("%s, %d minutes: %s gives %s, which gives %s; the previous result was %s",
+						zone, minutes, calendar.ISO(ms), calendar.ISO(got), calendar.ISO(round(got)), calendar.ISO(previous))
+					break
+				}
+				previous = got
+			}
+		}
+	}
 }

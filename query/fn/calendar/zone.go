@@ -88,6 +88,29 @@ func (z *Zone) Instant(local int64) int64 {
 	return local - before
 }
 
+// Floor returns the last instant, at or before ms, at which the zone's clocks reached or skipped a
+// boundary. floor returns the last boundary at or before a wall time.
+func (z *Zone) Floor(ms int64, floor func(local int64) int64) int64 {
+	if z == nil {
+		return floor(ms)
+	}
+	for {
+		rule := z.RuleAt(ms)
+		boundary := floor(ms + rule.OffsetMs)
+		at := boundary - rule.OffsetMs
+		if at >= rule.Begin || rule.Begin > ms { // the offset has not changed since the boundary
+			return at
+		}
+		ms = rule.Begin - 1
+		switch before := floor(z.Local(ms)); {
+		case before < boundary:
+			return rule.Begin
+		case before == boundary:
+			ms = min(ms, at+2*DayMs) // offsets differ by less, so the changes in between do not matter
+		}
+	}
+}
+
 // Rule is the offset of a zone during one period.
 type Rule struct {
 	Name       string // an abbreviation such as CET, or +03 if the zone has none
