@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -241,7 +242,9 @@ func merged(c *Context, name string, docs []value.Value, deep bool) value.Value 
 		return value.Object()
 	case !c.items(2 * total):
 		return value.Null()
-	case !deep && len(docs) > 4:
+	case deep && len(docs) > 4:
+		return mergeByName(docs, c.check)
+	case len(docs) > 4:
 		all := make([]value.Member, 0, total)
 		for _, d := range docs {
 			all = append(all, d.Members()...)
@@ -253,6 +256,35 @@ func merged(c *Context, name string, docs []value.Value, deep bool) value.Value 
 		out = value.MergePatch(out, d, true, deep)
 	}
 	return out
+}
+
+// mergeByName merges objects recursively and visits each member once. It returns null as soon as proceed returns false.
+func mergeByName(docs []value.Value, proceed func() bool) value.Value {
+	byName := map[string][]value.Value{} // the last value, or the objects since the last value of another kind
+	for i, d := range docs {
+		if i%1024 == 0 && !proceed() {
+			return value.Null()
+		}
+		for _, m := range d.Members() {
+			run := byName[m.Name]
+			if len(run) > 0 && (run[0].Kind() != value.KindObject || m.Value.Kind() != value.KindObject) {
+				run = run[:0]
+			}
+			byName[m.Name] = append(run, m.Value)
+		}
+	}
+	out := make([]value.Member, 0, len(byName))
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		run := byName[name]
+		v := run[0]
+		if len(run) > 1 {
+			if v = mergeByName(run, proceed); v.IsNull() {
+				return v
+			}
+		}
+		out = append(out, value.Member{Name: name, Value: v})
+	}
+	return value.OwnMembers(out)
 }
 
 func evalMatches(c *Context, a []value.Value) value.Value {
