@@ -207,8 +207,27 @@ func evalRange(c *Context, a []value.Value) value.Value {
 			})
 		}
 	}
-	first, by := from.Float64(), step.Float64()
-	return c.series(math.Floor((to.Float64()-first)/by)+1, func(i int) value.Value { return value.Float(first + float64(i)*by) })
+	first, stop, by := from.Float64(), to.Float64(), step.Float64()
+	steps, reached := floatSteps(first, stop, by)
+	return c.series(steps+1, func(i int) value.Value {
+		if reached && float64(i) == steps {
+			return value.Float(stop)
+		}
+		return value.Float(first + float64(i)*by)
+	})
+}
+
+// floatSteps counts the steps that fit between first and stop. reached reports that a range of fractions
+// ends at stop, apart from rounding errors.
+func floatSteps(first, stop, by float64) (steps float64, reached bool) {
+	steps = (stop - first) / by
+	fractions := first != math.Trunc(first) || by != math.Trunc(by)
+	// The tolerance, in steps, covers four roundings. Its cap is for steps near the precision of the bounds.
+	tolerance := min(0x1p-51*(math.Abs(first)+math.Abs(stop))/math.Abs(by), 0.01)
+	if nearest := math.Round(steps); fractions && nearest > 0 && math.Abs(steps-nearest) <= tolerance {
+		return nearest, true
+	}
+	return math.Floor(steps), false
 }
 
 func withoutFraction(v value.Value) value.Value {
