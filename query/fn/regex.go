@@ -139,18 +139,19 @@ func evalRegexSplit(c *Context, a []value.Value) value.Value {
 	if re == nil {
 		return value.Null()
 	}
-	limit := -1
+	limit, matches := -1, -1
 	if len(a) > 3 && !a[3].IsNull() {
 		n := toCount(a[3])
 		if n < 0 {
 			return c.badType("REGEX_SPLIT")
 		}
 		limit = int(min(n, 1<<30))
+		matches = limit + 1 // an empty match at the start does not count
 	}
 	text := ToString(a[0])
 	var out []value.Value
 	from := 0
-	for _, m := range re.FindAllStringSubmatchIndex(text, limit) {
+	for _, m := range re.FindAllStringSubmatchIndex(text, matches) {
 		if m[1] == 0 || m[0] == m[1] && m[0] == len(text) {
 			continue // an empty match at an end parts nothing
 		}

@@ -145,6 +145,7 @@ var cases = []semantic{
 	{`REGEX_SPLIT("ca,bc,a,bca,bca,bc", "a,b", true, 5)`, `["c", "c,", "c", "c", "c"]`, 0},
 	{`REGEX_SPLIT("a1b2c", "[0-9]", false, 2)`, `["a", "b"]`, 0},
 	{`REGEX_SPLIT("abc", "")`, `["a", "b", "c"]`, 0},
+	{`[REGEX_SPLIT("abcd", "", false, 2), REGEX_SPLIT("abcd", "", false, 0)]`, `[["a", "b"], []]`, 0},
 	{`REGEX_SPLIT("", "x")`, `[""]`, 0},
 	{`REGEX_REPLACE("the quick brown fox", "o", "i")`, `"the quick briwn fix"`, 0},
 	{`REGEX_REPLACE("ab", "(a)(b)", "\\$1$2$3$1x")`, `"$1bax"`, 0},
