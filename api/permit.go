@@ -427,7 +427,7 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 	out.Stamp = tx.Receipt().Stamp
 	for i := range out.Results {
 		r := &out.Results[i]
-		r.Rev, r.New = string(revise([]byte(r.Rev))), revise(r.New)
+		r.Rev, r.Old, r.New = string(revise([]byte(r.Rev))), revise(r.Old), revise(r.New)
 	}
 	return out, nil
 }

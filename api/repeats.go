@@ -17,6 +17,7 @@ func replayReceipt(ctx context.Context, c *Call, writes []fabric.Write, stored f
 		name := w.Collection + "/" + w.Key
 		if earlier, ok := first[name]; ok && w.Key != "" {
 			stored.Results[i] = stored.Results[earlier]
+			stored.Results[i].Created = stored.Results[earlier].Created && !w.IgnoreExisting
 			continue
 		}
 		first[name] = i

@@ -43,6 +43,20 @@ func TestAtomicInsertsIgnoreExistingKeys(t *testing.T) {
 	w.shows(`"ignored":1`, `POST /import?complete=true&onDuplicate=ignore&collection=people [{"_key":"a","region":"eu"},{"_key":"a","region":"eu"}]`)
 }
 
+func TestRestrictedInsertsIgnoreARepeatedKey(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	header := append(w.caller("rows", `{"fabric":["read","write"],"rows":{"c":"d.n > 0"}}`), "Idempotency-Key", "k")
+	const target, rows = base + "/document/c?transaction=all&overwriteMode=ignore&returnOld=true", `[{"_key":"a","n":1},{"_key":"a","n":2}]`
+	if got := w.good(202, "POST", target, rows, header...).Items(); field(t, got[1], "old._rev").Str() != field(t, got[0], "_rev").Str() {
+		t.Errorf("the old document lacks the committed revision: %s", got)
+	}
+	if got := w.good(202, "POST", target, rows, header...).Items(); keysOf(got[0]) != "_id _key _rev" || field(t, got[1], "ignored").String() != "true" {
+		t.Errorf("the retry: %s", got)
+	}
+}
+
 func TestAtomicInsertsDoNotShowHiddenDocuments(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
