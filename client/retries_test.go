@@ -82,8 +82,10 @@ func TestEmptyNameSelectsNoOtherRoute(t *testing.T) {
 func TestWriteStaysInDoubtWhenItsRetryIsUnauthorized(t *testing.T) {
 	t.Parallel()
 	for want, first := range map[int]func(http.ResponseWriter){
-		504: func(w http.ResponseWriter) { answer(w, 504, fmt.Sprintf(`{"error":true,"errorNum":%d}`, numDeadlineExceeded)) },
-		0:   func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+		504: func(w http.ResponseWriter) {
+			answer(w, 504, fmt.Sprintf(`{"error":true,"errorNum":%d}`, numDeadlineExceeded))
+		},
+		0: func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
 	} {
 		var tries atomic.Int32
 		c, _ := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {
