@@ -67,7 +67,7 @@ func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 		w.losses.Store(2)
 		name, err := w.move("eu:ana", "us")
 		w.check(err)
-		w.us.want(strings.NewReplacer("eu:ana", name, `"eu"`, `"us"`, "eu1", "us1").Replace(before))
+		w.us.want(strings.NewReplacer("eu:ana", name, `"eu"`, `"us"`, `"eu1"`, `"us1"`).Replace(before))
 		w.eu.want(ana2)
 		w.wantCode(w.eu.write(ana), fabric.SubjectMoved)
 		w.wantCode(w.us.write("types "+name+` {"bid":9}`), fabric.Sealed)
