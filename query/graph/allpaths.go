@@ -12,7 +12,7 @@ func (g *Graph) AllShortestPaths(start, target string) (Paths, error) {
 	if err != nil || p == nil {
 		return none{}, err
 	}
-	return g.boundedPaths(start, target, len(p.Edges), len(p.Edges), true)
+	return g.boundedPaths(start, target, len(p.Edges), len(p.Edges))
 }
 
 type none struct{}
@@ -27,21 +27,18 @@ func (g *Graph) KPaths(start, target string, low, high int) (Paths, error) {
 		return nil, fmt.Errorf("%w: the length goes from %d to %d", ErrOptions, low, high)
 	}
 	g.share()
-	return g.boundedPaths(start, target, low, high, false)
+	return g.boundedPaths(start, target, low, high)
 }
 
-// boundedPaths gives the paths of low to high edges. With bidirectional it measures distances from both ends, in the order of
+// boundedPaths gives the paths of low to high edges. It measures distances from both ends, in the order of
 // meet, and so over the edges that meet has already read.
-func (g *Graph) boundedPaths(start, target string, low, high int, bidirectional bool) (Paths, error) {
+func (g *Graph) boundedPaths(start, target string, low, high int) (Paths, error) {
 	from, to, err := g.ends(start, target)
 	if err != nil {
 		return nil, err
 	}
 	k := &kpaths{graph: g, to: to, low: low, high: high}
-	there := &wave{reached: map[Vertex]reached{from: {}}}
-	if bidirectional {
-		there.front = []Vertex{from}
-	}
+	there := &wave{reached: map[Vertex]reached{from: {}}, front: []Vertex{from}}
 	if err := k.measure(there); err != nil {
 		return nil, err
 	}
@@ -72,7 +69,7 @@ type cursor struct {
 }
 
 // measure finds how far vertices are from the target. A wave from the start advances whenever its front is not the larger one.
-// Once both sides together span the longest path, the edges that this wave has followed are all that can still matter.
+// Once it has ended, or both sides together span the longest path, the edges that it has followed are all that can still matter.
 func (k *kpaths) measure(there *wave) error {
 	into := map[Vertex][]half{}
 	k.distance = map[Vertex]int{k.to: 0}
@@ -86,7 +83,7 @@ func (k *kpaths) measure(there *wave) error {
 		var next []Vertex
 		for _, v := range front {
 			list := into[v]
-			if int(there.depth)+depth <= k.high {
+			if int(there.depth)+depth <= k.high && len(there.front) > 0 {
 				var err error
 				if list, err = k.graph.neighbours(v, true); err != nil {
 					return err

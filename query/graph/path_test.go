@@ -183,7 +183,7 @@ func TestPathsFail(t *testing.T) {
 	}
 }
 
-func TestAllShortestPathsSkipOtherEdgesIntoTheTarget(t *testing.T) {
+func TestPathSearchesSkipOtherEdgesIntoTheTarget(t *testing.T) {
 	t.Parallel()
 	m := &memory{directions: "o", arcs: []arc{{0, "x", "v/a", "v/b", 1}, {0, "y", "v/b", "v/hub", 1}}}
 	for i := range 100 {
@@ -193,5 +193,12 @@ func TestAllShortestPathsSkipOtherEdgesIntoTheTarget(t *testing.T) {
 	paths, err := g.AllShortestPaths("v/a", "v/hub")
 	if got, _ := gather(t, g, paths, err); len(got) != 1 || g.Edges() != 2 {
 		t.Errorf("found %q after reading %d edges, want one path and 2 edges", got, g.Edges())
+	}
+	for _, high := range []int{2, 6} {
+		g = New(Config{Source: m})
+		paths, err = g.KPaths("v/a", "v/hub", 1, high)
+		if got, _ := gather(t, g, paths, err); len(got) != 1 || g.Edges() != 2 {
+			t.Errorf("up to %d edges: found %q after reading %d edges, want one path and 2 edges", high, got, g.Edges())
+		}
 	}
 }
