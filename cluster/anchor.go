@@ -64,7 +64,7 @@ func (a *MoveAnchor) begin() Effect {
 	a.old, known = members.ByOrigin(members.Anchor())
 	switch {
 	case !joined:
-		return refuse(CodeNoMember, "location %q is not a member of fabric %q", a.Request.Location, a.Fabric.Title())
+		return refuseNonMember(a.Fabric, a.Request.Location)
 	case !known:
 		return refuse(CodeRefused, "fabric %q is still being copied to this location", a.Fabric.Title())
 	case a.old.Origin == a.next.Origin:
@@ -76,6 +76,19 @@ func (a *MoveAnchor) begin() Effect {
 	}
 	a.state, a.Request.Epoch = moveAwaitReply, members.Epoch()
 	return callAnchor(a.Fabric.Address(a.old), MethodAnchor, a.Request)
+}
+
+// CheckMember returns the refusal of MoveAnchor if a location is not a member of a fabric.
+func CheckMember(f Fabric, location string) error {
+	_, members := f.Members()
+	if _, joined := members.ByName(location); joined {
+		return nil
+	}
+	return refuseNonMember(f, location).Err
+}
+
+func refuseNonMember(f Fabric, location string) Done {
+	return refuse(CodeNoMember, "location %q is not a member of fabric %q", location, f.Title())
 }
 
 // onReply handles the anchor's reply.

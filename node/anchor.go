@@ -9,6 +9,11 @@ import (
 
 // SetAnchor makes a location the anchor of a fabric.
 func (n *Node) SetAnchor(ctx context.Context, tenant, name, location string, force bool) error {
+	if h, err := n.find(tenant, name); err == nil { // a wrong name must not recall the fabric from its machine
+		if err := cluster.CheckMember(fabricView{h}, location); err != nil {
+			return n.refusal(err)
+		}
+	}
 	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {

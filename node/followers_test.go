@@ -185,6 +185,10 @@ func TestDelegatedFabricReturnsForChanges(t *testing.T) {
 	}
 	g.applyToDelegated("shop", 1-owner)
 	wantRefusal(g.tryMove(client.FabricMove{Fabric: "_system"}, 1-owner), "the owner runs")
+	wantRefusal(shop.SetAnchor(within(t), "mars", false), "not a member")
+	if g.machineOf("shop", owner) != 1-owner {
+		t.Fatal("a refused change of the anchor has recalled the fabric")
+	}
 	tx, err := shop.Begin(within(t), client.TransactionOptions{Write: []string{"c"}})
 	g.must(err)
 	_, err = tx.Insert(within(t), "c", struct{}{}, client.WriteOptions{})
