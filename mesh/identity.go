@@ -86,7 +86,19 @@ func NewKeyAuthority(key string) (*KeyAuthority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mesh: deriving the authority from the mesh key: %w", err)
 	}
-	private := ed25519.NewKeyFromSeed(seed)
+	return newAuthority(ed25519.NewKeyFromSeed(seed))
+}
+
+// NewRandomAuthority makes an authority that no other process can derive.
+func NewRandomAuthority() (*KeyAuthority, error) {
+	_, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return nil, fmt.Errorf("mesh: making the authority's key: %w", err)
+	}
+	return newAuthority(private)
+}
+
+func newAuthority(private ed25519.PrivateKey) (*KeyAuthority, error) {
 	template := certificateTemplate("selvedge mesh authority", big.NewInt(1))
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign

@@ -46,7 +46,6 @@ const (
 	devCacheBytes    = 64 << 20
 	devMemtableBytes = 4 << 20
 	devOpenFiles     = 8 // for each location
-	devMeshKey       = "selvedge-dev-planet-key"
 )
 
 // StartDev starts the planet and returns when every location serves, writes included.
@@ -113,7 +112,8 @@ func (d *Dev) share() error {
 	if err := fs.MkdirAll(d.cfg.Data, 0o700); err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	authority, err := d.cfg.Fixture.authority(devMeshKey)
+	// Locations dial the ports of their last run, where another planet may listen now. With a common authority they would take it for their own.
+	authority, err := mesh.NewRandomAuthority()
 	if err != nil {
 		return err
 	}

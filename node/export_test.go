@@ -300,3 +300,9 @@ func (n *Node) Owner(tenant, name string) (interface {
 }, error) {
 	return n.find(tenant, name)
 }
+
+// Probe calls another location over the mesh.
+func (n *Node) Probe(ctx context.Context, other *Node) error {
+	_, err := n.transport.Call(ctx, other.cfg.Mesh.Advertise, methodProbe, []byte(other.cfg.Location.Name))
+	return err
+}

@@ -1,0 +1,21 @@
+package node_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// A restarted planet first dials the ports of its last run, which another planet with the same location names may have by now.
+func TestDevPlanetsRefuseEachOther(t *testing.T) {
+	t.Parallel()
+	one, other := startDev(t, "fra,syd", ""), startDev(t, "fra,syd", "")
+	defer closeDev(t, one)
+	defer closeDev(t, other)
+	if err := one.Node("fra").Probe(within(t), one.Node("syd")); err != nil {
+		t.Errorf("a call within the planet: %v", err)
+	}
+	if err := one.Node("fra").Probe(within(t), other.Node("syd")); !strings.Contains(fmt.Sprint(err), "not of this mesh") {
+		t.Errorf("a call to the other planet: %v, want a refusal of its certificate", err)
+	}
+}
