@@ -188,7 +188,7 @@ func (x *index) advance() (bool, error) {
 
 // forget lets go of the keys that were met for the last row.
 func (x *index) forget() {
-	if len(x.seen) > 0 {
+	if x.held > 0 {
 		x.seen = nil
 		x.t.shrink(x.held)
 		x.held = 0

@@ -26,11 +26,13 @@ func (s *scope) wordAccess(n *plan.Index, a plan.Access) (access, error) {
 func (a *wordAccess) repeats() bool { return false }
 
 func (a *wordAccess) open(x *index, row []value.Value) (finder, error) {
-	limit := 0
+	before, limit := x.t.grown, 0
 	if a.limit != nil {
 		limit = max(0, int(a.limit(&x.t.env, row).Float64()))
 	}
 	list, err := x.t.words(a.collection, a.index, a.query(&x.t.env, row).Str(), limit)
+	x.held += x.t.grown - before // released with the row
+	x.t.grown = before
 	return &keys{list: list}, err
 }
 
