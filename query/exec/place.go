@@ -268,6 +268,9 @@ func (q *asked) near(d float64) bool {
 
 // load reads a document and its shape; nil when it has none that is valid.
 func (p *places) load(t *task, key string) (rows.Row, *geo.Shape, error) {
+	if err := t.step(); err != nil {
+		return rows.Row{}, nil, err
+	}
 	doc, found, err := t.Snapshot.Get(p.collection, key)
 	if err != nil || !found {
 		return doc, nil, err
@@ -276,7 +279,10 @@ func (p *places) load(t *task, key string) (rows.Row, *geo.Shape, error) {
 	if err != nil {
 		return doc, nil, nil // such documents have no entries
 	}
-	return doc, shape, nil
+	if shape.Kind() != geo.KindPoint {
+		err = t.check() // a large shape costs far more than one step
+	}
+	return doc, shape, err
 }
 
 // scan reads entries of an interval.
@@ -313,17 +319,39 @@ type around struct {
 	x         *index
 	q         asked
 	intervals []geo.Interval
+	// tested has the keys of the shapes that were accepted or rejected and may have more index entries.
+	tested      map[string]bool
+	testedBytes int
+}
+
+// maxTestedBytes bounds around.tested, which is emptied when full. A forgotten document is tested again, and the index
+// source drops the duplicate.
+const maxTestedBytes = 1 << 20
+
+// markTested makes the search skip the remaining index entries of a document.
+func (a *around) markTested(key string) {
+	if a.tested == nil || a.testedBytes > maxTestedBytes {
+		a.tested, a.testedBytes = map[string]bool{}, 0
+	}
+	a.tested[key] = true
+	a.testedBytes += len(key) + seenBytes
 }
 
 func (a *around) next() (key, entry []byte, err error) {
 	for {
 		for k, ok := a.take(); ok; k, ok = a.take() {
+			if a.tested[k] {
+				continue
+			}
 			doc, shape, err := a.load(a.t, k)
 			if err != nil {
 				return nil, nil, err
 			}
 			if shape == nil {
 				continue
+			}
+			if a.q.shape != nil && shape.Kind() != geo.KindPoint {
+				a.markTested(k)
 			}
 			d, ok := a.q.fits(shape)
 			if !ok {
