@@ -15,12 +15,13 @@ import (
 type Content struct {
 	words []string // sorted, each once; those that are too short are left out
 	runs  []string // stretches of text in scripts that put no spaces between words, such as Chinese
+	field value.Value
 }
 
 // ContentOf extracts the content of a field: a string, or the strings directly in an array or object. Other values have
 // no content.
 func ContentOf(v value.Value, minLength int) Content {
-	var c Content
+	c := Content{field: v}
 	c.add(v.Str(), minLength)
 	for _, item := range v.Items() {
 		c.add(item.Str(), minLength)
@@ -40,6 +41,24 @@ func (c *Content) add(s string, minLength int) {
 		}
 	}, func(run string) { c.runs = append(c.runs, run) })
 	c.words = append(c.words, compounds(s, minLength)...)
+}
+
+// hasWord reports whether an indexed word equals word or, with prefix, begins with it.
+func (c *Content) hasWord(word string, prefix bool) bool {
+	at, exact := slices.BinarySearch(c.words, word)
+	return exact || prefix && at < len(c.words) && strings.HasPrefix(c.words[at], word)
+}
+
+// hasSequence reports whether consecutive words of any length, joined with hyphens, begin with prefix.
+func (c *Content) hasSequence(prefix string) bool {
+	has := func(v value.Value) bool {
+		var joined strings.Builder
+		add := func(part string) { joined.WriteString("-" + indexed(part)) }
+		eachPart(v.Str(), add, add)
+		return strings.Contains(joined.String(), "-"+prefix)
+	}
+	return has(c.field) || slices.ContainsFunc(c.field.Items(), has) ||
+		slices.ContainsFunc(c.field.Members(), func(m value.Member) bool { return has(m.Value) })
 }
 
 // compounds returns terms such as AT&T, whose words are all too short to be indexed and which could otherwise not be found. It

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/value"
@@ -25,6 +26,9 @@ type Term struct {
 	Words  []string
 	Prefix bool
 	Runs   []string // parts of runs: in scripts without spaces any part may be a word
+	// compound is set when a prefix ends in short words written together: "r-d" for R&D. It begins either an indexed
+	// compound, or consecutive words of which only the last is indexed, as "t-s" begins T-shirt.
+	compound string
 }
 
 // Query is a fulltext query. The terms take effect from left to right, on nothing found. Words that are too short for the
@@ -104,12 +108,12 @@ func parseTerm(part string, offset int, first bool, minLength int) (Term, error)
 	}
 	rest = strings.TrimSpace(rest)
 	if head, tail, ok := strings.Cut(rest, ":"); ok {
-		switch strings.ToLower(strings.TrimSpace(head)) {
-		case "complete":
+		switch mode := strings.ToLower(strings.TrimSpace(head)); {
+		case mode == "complete":
 			rest = tail
-		case "prefix":
+		case mode == "prefix":
 			rest, term.Prefix = tail, true
-		default:
+		case resemblesMode(mode):
 			return fail("%s is no way to match: want complete: or prefix:", quoted(head))
 		}
 	}
@@ -124,7 +128,35 @@ func parseTerm(part string, offset int, first bool, minLength int) (Term, error)
 	if term.Words = term.long(minLength); len(term.Words)+len(term.Runs) == 0 {
 		term.Words = compounds(rest, minLength)
 	}
+	if term.Prefix {
+		chunks := strings.Fields(rest)
+		if last := compounds(chunks[len(chunks)-1], minLength); len(last) > 0 {
+			term.compound = last[0]
+		}
+	}
 	return term, nil
+}
+
+// resemblesMode reports whether the text before a colon is a misspelt or misplaced match mode, unlike the 10 of 10:30.
+func resemblesMode(head string) bool {
+	return strings.TrimFunc(head, unicode.IsLetter) == "" || strings.HasSuffix(head, "prefix") || strings.HasSuffix(head, "complete")
+}
+
+// spellings returns a word with both apostrophes, because the index stores them as written.
+func spellings(word string) []string {
+	if !strings.ContainsAny(word, "'’") {
+		return []string{word}
+	}
+	return distinct([]string{word, strings.ReplaceAll(word, "’", "'"), strings.ReplaceAll(word, "'", "’")})
+}
+
+// alternatives returns the index words, or their prefixes, of which a document needs one to match a word of the term.
+func (t *Term) alternatives(word int) []string {
+	out := spellings(t.Words[word])
+	if t.begins(word) && t.compound != "" {
+		out = append(out, t.compound)
+	}
+	return out
 }
 
 // long gives the words that an index keeps. The beginning of a word may be shorter than the word.
@@ -159,12 +191,8 @@ func (q *Query) Match(v value.Value) bool {
 }
 
 func (t *Term) match(c Content) bool {
-	for i, w := range t.Words {
-		at, exact := slices.BinarySearch(c.words, w)
-		if t.begins(i) {
-			exact = at < len(c.words) && strings.HasPrefix(c.words[at], w)
-		}
-		if !exact {
+	for i := range t.Words {
+		if !slices.ContainsFunc(t.alternatives(i), func(w string) bool { return c.hasWord(w, t.begins(i)) }) {
 			return false
 		}
 	}
@@ -173,7 +201,7 @@ func (t *Term) match(c Content) bool {
 			return false
 		}
 	}
-	return true
+	return t.compound == "" || c.hasSequence(t.compound)
 }
 
 // Index is what a query reads.
@@ -242,12 +270,12 @@ func (t *Term) keys(x Index) (found []string, sure bool, err error) {
 		found, first = keys, false
 		return err
 	}
-	for i, w := range t.Words {
-		if err := add(x.Keys(Bounds(w, t.begins(i)))); err != nil || len(found) == 0 {
+	for i := range t.Words {
+		if err := add(t.wordKeys(x, i)); err != nil || len(found) == 0 {
 			return nil, true, err
 		}
 	}
-	sure = true
+	sure = t.compound == ""
 	for _, run := range t.Runs {
 		for _, part := range covering(run) {
 			keys, whole, err := fragmentKeys(x, part)
@@ -258,6 +286,18 @@ func (t *Term) keys(x Index) (found []string, sure bool, err error) {
 		}
 	}
 	return found, sure, nil
+}
+
+// wordKeys returns the documents with an entry for any alternative of a word.
+func (t *Term) wordKeys(x Index, word int) (found []string, err error) {
+	for _, w := range t.alternatives(word) {
+		keys, err := x.Keys(Bounds(w, t.begins(word)))
+		if err != nil {
+			return nil, err
+		}
+		found = append(slices.Clip(keys), found...)
+	}
+	return found, nil
 }
 
 // covering gives fragments that together have all characters of a run.
