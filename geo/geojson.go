@@ -84,6 +84,12 @@ func geometry(v value.Value) (*Shape, error) {
 	name, _ := v.Get("type")
 	coordinates, ok := v.Get("coordinates")
 	if !ok || coordinates.Kind() != value.KindArray {
+		switch name.Str() {
+		case "GeometryCollection":
+			return nil, wrong("type", "GeometryCollection is not supported: use MultiPoint, MultiLineString, MultiPolygon or one geometry at a time")
+		case "Feature", "FeatureCollection":
+			return nil, wrong("type", "%s is not supported: use the geometry member of a feature", name.Str())
+		}
 		return nil, wrong("coordinates", "want an array")
 	}
 	r := reader{left: maxVertices}

@@ -77,6 +77,8 @@ func TestParseErrors(t *testing.T) {
 		{`[0,90.5]`, "", "not on the globe"},
 		{`{}`, "coordinates", "want an array"},
 		{`{"type":"Point"}`, "coordinates", "want an array"},
+		{`{"type":"GeometryCollection","geometries":[]}`, "type", "GeometryCollection is not supported"},
+		{`{"type":"Feature","geometry":null}`, "type", "Feature is not supported"},
 		{geojson("Point", `[0,91]`), "coordinates", "not on the globe"},
 		{geojson("point", `[0,9]`), "type", `"point" is no shape`},
 		{geojson("Feature", `[0,9]`), "type", `"Feature" is no shape`},
