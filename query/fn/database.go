@@ -82,7 +82,8 @@ var databaseFunctions = []Function{
 			one("collection", Collection|Text), one("latitude1", Number), one("longitude1", Number), one("latitude2", Number), one("longitude2", Number),
 		},
 		Doc: "Gives the documents whose positions all lie between two parallels and two meridians, ordered by key: the first corner is the " +
-			"south-western one, the second the north-eastern one. The collection needs a geo index. In new queries filter by GEO_CONTAINS instead.",
+			"south-western one, the second the north-eastern one. If longitude1 exceeds longitude2 by 180 or more, the rectangle crosses " +
+			"the 180th meridian; if by less, the two are swapped. The collection needs a geo index. In new queries filter by GEO_CONTAINS instead.",
 		Eval: evalWithinRectangle,
 	},
 	{
