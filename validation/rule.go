@@ -14,8 +14,9 @@ import (
 
 // Rule is a compiled JSON Schema. It belongs to one goroutine at a time, since it counts its steps.
 type Rule struct {
-	schema *jsonschema.Schema
-	steps  int // remaining for the current check
+	schema     *jsonschema.Schema
+	subschemas int
+	steps      int // remaining for the current check
 }
 
 // These constants limit the steps of a check. A step is one subschema applied, or one member or element that it inspects. A
@@ -23,9 +24,15 @@ type Rule struct {
 const (
 	baseSteps     = 100_000
 	stepsPerValue = 20 // of the document
+	// Each subschema may also be applied once to each value, as the variants of a oneOf are, up to a total.
+	stepsPerApplication = 2
+	maxApplicationSteps = 5_000_000
 )
 
-var errSteps = errors.New("checking takes too many steps; make the rule refer to itself fewer times, or the document smaller")
+// ErrUndecided marks a check that ended before it knew whether the document is valid.
+var ErrUndecided = errors.New("the document cannot be checked")
+
+var errSteps = fmt.Errorf("%w: checking takes too many steps; give the rule fewer alternatives and references, or make the document smaller", ErrUndecided)
 
 // Compile prepares a JSON Schema.
 func Compile(rule value.Value) (*Rule, error) {
@@ -76,6 +83,7 @@ func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
 // calls before it recurses.
 func (r *Rule) countSteps(c *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
 	part := c.Enqueue(nil)
+	r.subschemas++
 	inner := part.Format
 	outer := jsonschema.Format{Validate: func(v any) error {
 		if r.spend(v); r.steps < 0 {
@@ -113,7 +121,7 @@ func (noLoader) Load(string) (any, error) {
 	return nil, errors.New("other documents are not loaded: put what is referred to under $defs")
 }
 
-// Check returns an error that describes how a document violates the rule, or nil.
+// Check returns an error that describes how a document violates the rule, one that wraps ErrUndecided, or nil.
 func (r *Rule) Check(doc value.Value) error {
 	for _, name := range [...]string{"_id", "_key", "_rev", "_from", "_to"} {
 		if _, ok := doc.Get(name); ok {
@@ -122,7 +130,7 @@ func (r *Rule) Check(doc value.Value) error {
 	}
 	size := 0
 	text := toLibraryValue(doc, &size)
-	r.steps = baseSteps + stepsPerValue*size
+	r.steps = baseSteps + stepsPerValue*size + min(stepsPerApplication*r.subschemas*size, maxApplicationSteps)
 	err := r.schema.Validate(text)
 	if r.steps < 0 {
 		return errSteps

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 
@@ -60,8 +61,13 @@ func (v *Validator) Check(old value.Value, existed bool, next value.Value) (viol
 	}
 	defer v.rules.Put(rule)
 	reason := rule.Check(v.withoutIgnored(next))
-	if reason == nil || d.Level == validation.Moderate && existed && rule.Check(v.withoutIgnored(old)) != nil {
+	if reason == nil {
 		return "", nil
+	}
+	if d.Level == validation.Moderate && existed {
+		if before := rule.Check(v.withoutIgnored(old)); before != nil && !errors.Is(before, validation.ErrUndecided) {
+			return "", nil
+		}
 	}
 	if d.Message == "" {
 		return reason.Error(), nil
