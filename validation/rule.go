@@ -70,7 +70,7 @@ func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
 	})
 	c.AssertFormat()
 	c.AssertVocabs()
-	c.RegisterVocabulary(&jsonschema.Vocabulary{URL: "urn:selvedge:steps", Compile: r.countSteps})
+	c.RegisterVocabulary(&jsonschema.Vocabulary{URL: "urn:selvedge:steps", Compile: r.adapt})
 	if err := c.AddResource(ruleURL, doc); err != nil {
 		return nil, err
 	}
@@ -79,10 +79,20 @@ func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
 	return r, err
 }
 
-// countSteps makes each subschema count steps when it is applied. It hooks into the format check, which the library
-// calls before it recurses.
-func (r *Rule) countSteps(c *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
+// adapt adjusts a subschema that the library has just compiled.
+func (r *Rule) adapt(c *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
 	part := c.Enqueue(nil)
+	r.countSteps(part)
+	if part.UniqueItems {
+		part.UniqueItems = false
+		return uniqueItems{r}, nil
+	}
+	return nil, nil
+}
+
+// countSteps makes a subschema count steps when it is applied. It hooks into the format check, which the library
+// calls before it recurses.
+func (r *Rule) countSteps(part *jsonschema.Schema) {
 	r.subschemas++
 	inner := part.Format
 	outer := jsonschema.Format{Validate: func(v any) error {
@@ -98,7 +108,6 @@ func (r *Rule) countSteps(c *jsonschema.CompilerContext, _ map[string]any) (json
 		outer.Name = inner.Name
 	}
 	part.Format = &outer
-	return nil, nil
 }
 
 func (r *Rule) spend(v any) {

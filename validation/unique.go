@@ -1,0 +1,70 @@
+package validation
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/maphash"
+	"math/big"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"github.com/santhosh-tekuri/jsonschema/v6/kind"
+)
+
+// hashesPerStep is the number of hashed values that count as one step.
+const hashesPerStep = 8
+
+// uniqueItems replaces the library's keyword. Its hash omits signs and the ends of arrays, so it can compare all pairs of items.
+type uniqueItems struct{ rule *Rule }
+
+// Validate implements jsonschema.SchemaExt.
+func (u uniqueItems) Validate(c *jsonschema.ValidatorContext, v any) {
+	items, _ := v.([]any)
+	if len(items) < 2 || u.rule.steps < 0 {
+		return
+	}
+	h := hasher{seed: maphash.MakeSeed()}
+	defer func() { u.rule.steps -= h.values / hashesPerStep }()
+	seen := make(map[uint64][]int, len(items))
+	for i, item := range items {
+		sum := h.hash(item)
+		for _, j := range seen[sum] {
+			if equal, _ := c.Equals(item, items[j]); equal { // it fails only for values that are not JSON
+				c.AddError(&kind.UniqueItems{Duplicates: [2]int{j, i}})
+				return
+			}
+		}
+		seen[sum] = append(seen[sum], i)
+	}
+}
+
+// hasher gives the same hash to values that the library considers equal.
+type hasher struct {
+	seed   maphash.Seed
+	values int // hashed so far
+}
+
+func (h *hasher) hash(v any) (sum uint64) {
+	h.values++
+	switch v := v.(type) {
+	case string:
+		return h.combine('"', maphash.String(h.seed, v))
+	case json.Number, float64:
+		if n, ok := new(big.Rat).SetString(fmt.Sprint(v)); ok {
+			sum = maphash.String(h.seed, n.RatString())
+		}
+		return h.combine('0', sum)
+	case []any:
+		for _, item := range v {
+			sum = h.combine(sum, h.hash(item))
+		}
+		return h.combine('[', sum)
+	case map[string]any:
+		for name, member := range v {
+			sum += h.combine(maphash.String(h.seed, name), h.hash(member))
+		}
+		return h.combine('{', sum)
+	}
+	return maphash.Comparable(h.seed, v)
+}
+
+func (h *hasher) combine(a, b uint64) uint64 { return maphash.Comparable(h.seed, [2]uint64{a, b}) }
