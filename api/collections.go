@@ -42,7 +42,8 @@ type CollectionRequest struct {
 	Materialized string
 	Events       bool // each change is published to a stream, too
 	// Placement is nil unless the rows are stored in regions.
-	Placement *region.Placement
+	Placement     *region.Placement
+	RestoreSchema bool // see fabric.SchemaDeclaration
 }
 
 // CollectionInfo describes a collection.
@@ -224,6 +225,9 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err != nil {
 		return CollectionInfo{}, err
 	}
+	if _, err := (fabric.SchemaDeclaration{Collection: &spec, Schema: r.Schema, Restore: r.RestoreSchema}).Check(c.Fabric); err != nil {
+		return CollectionInfo{}, AsError(err)
+	}
 	declared, err := declarations(r.CRDT)
 	if err != nil {
 		return CollectionInfo{}, err
@@ -389,6 +393,7 @@ type PropertiesChange struct {
 	Events                          *bool // publish each change to a stream, too
 	Metadata                        *value.Value
 	Schema                          *value.Value // null takes it away
+	RestoreSchema                   bool         // see fabric.SchemaDeclaration
 	Consistency                     *string      // "" takes it away
 	Promises                        PromisesRequest
 	CRDT                            value.Value
@@ -461,7 +466,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	}
 	var err error
 	if p.Schema != nil {
-		if change.Extra[extraSchema], err = fabric.ParseSchema(*p.Schema); err != nil {
+		if change.Extra[extraSchema], err = (fabric.SchemaDeclaration{Collection: &got.CollectionSpec, Schema: *p.Schema, Restore: p.RestoreSchema}).Check(c.Fabric); err != nil {
 			return CollectionInfo{}, AsError(err)
 		}
 	}

@@ -127,6 +127,9 @@ func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
 			query: url.Values{"expiration": {strconv.FormatBool(d.KeyValue.Expiration)}}}, nil)
 	}
 	body := map[string]any{"name": d.Name}
+	if d.Properties["schema"] != nil {
+		body["restoreSchema"] = true
+	}
 	for name, v := range d.Properties {
 		body[name] = v
 	}

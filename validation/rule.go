@@ -16,7 +16,9 @@ import (
 type Rule struct {
 	schema     *jsonschema.Schema
 	subschemas int
-	steps      int // remaining for the current check
+	steps      int   // remaining for the current check
+	fallback   bool  // the rule names no draft, and is not valid in the newest one
+	ignored    error // see Ignored
 }
 
 // These constants limit the steps of a check. A step is one subschema applied, or one member or element that it inspects. A
@@ -57,7 +59,7 @@ func Compile(rule value.Value) (*Rule, error) {
 
 func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
 	const ruleURL = "urn:selvedge:rule"
-	r := &Rule{}
+	r := &Rule{fallback: draft != jsonschema.Draft2020}
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(draft)
 	c.UseLoader(noLoader{})
@@ -80,8 +82,14 @@ func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
 }
 
 // adapt adjusts a subschema that the library has just compiled.
-func (r *Rule) adapt(c *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
+func (r *Rule) adapt(c *jsonschema.CompilerContext, keywords map[string]any) (jsonschema.SchemaExt, error) {
 	part := c.Enqueue(nil)
+	if r.ignored == nil {
+		r.ignored = findIgnored(part, keywords, r.fallback)
+	}
+	if part.MultipleOf != nil && part.MultipleOf.Sign() == 0 {
+		part.MultipleOf = nil // the library would divide by it
+	}
 	r.countSteps(part)
 	if part.UniqueItems {
 		part.UniqueItems = false
@@ -131,7 +139,12 @@ func (noLoader) Load(string) (any, error) {
 }
 
 // Check returns an error that describes how a document violates the rule, one that wraps ErrUndecided, or nil.
-func (r *Rule) Check(doc value.Value) error {
+func (r *Rule) Check(doc value.Value) (err error) {
+	defer func() { // the library assumes a valid rule, which a stored one need not be
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: applying the rule failed (%v); correct the rule", ErrUndecided, p)
+		}
+	}()
 	for _, name := range [...]string{"_id", "_key", "_rev", "_from", "_to"} {
 		if _, ok := doc.Get(name); ok {
 			doc = doc.Without(name)
@@ -140,7 +153,7 @@ func (r *Rule) Check(doc value.Value) error {
 	size := 0
 	text := toLibraryValue(doc, &size)
 	r.steps = baseSteps + stepsPerValue*size + min(stepsPerApplication*r.subschemas*size, maxApplicationSteps)
-	err := r.schema.Validate(text)
+	err = r.schema.Validate(text)
 	if r.steps < 0 {
 		return errSteps
 	}

@@ -2,9 +2,7 @@ package validation
 
 import (
 	"encoding/json"
-	"fmt"
 	"hash/maphash"
-	"math/big"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
@@ -49,7 +47,7 @@ func (h *hasher) hash(v any) (sum uint64) {
 	case string:
 		return h.combine('"', maphash.String(h.seed, v))
 	case json.Number, float64:
-		if n, ok := new(big.Rat).SetString(fmt.Sprint(v)); ok {
+		if n := fraction(v); n != nil {
 			sum = maphash.String(h.seed, n.RatString())
 		}
 		return h.combine('0', sum)

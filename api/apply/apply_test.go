@@ -35,6 +35,7 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{``, `"collections":{"a":{"indexs":[]}}`, `collections.a.indexs: unknown member`},
 		{``, `"collections":{"a b":{}}`, `collections.a b: `},
 		{``, `"collections":{"a":{"schema":{"type":"thing"}}}`, `collections.a.schema: `},
+		{``, `"collections":{"a":{"schema":{"items":{"type":"int"}}}}`, `at /items/type: `},
 		{``, `"collections":{"a":{"crdt":{"n":{"type":"sum"}}}}`, `collections.a.crdt.n: `},
 		{``, `"collections":{"a":{"indexes":[{"fields":["n"],"unique":true}]}}`, `collections.a.indexes.0: `},
 		{``, `"collections":{"a":{"invariants":{"reference":{"b":"b"}}}}`, `which does not exist`},
@@ -125,6 +126,14 @@ func TestMigrationsRunBetweenOldAndNewConstraints(t *testing.T) {
 		t.Fatalf("%v: %v", changes, err)
 	}
 	w.wantUnchanged(r)
+}
+
+func TestStoredRuleWithIgnoredConstraint(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const rule = `{"items":{"type":"int"}}`
+	w.must(errorOf(w.service.CreateCollection(t.Context(), w.rootCall(), api.CollectionRequest{Name: "a", Schema: w.json(`{"rule":` + rule + `}`), RestoreSchema: true})))
+	w.must(errorOf(w.apply(w.declare(`{"collections":{"a":{"waitForSync":true,"schema":` + rule + `}}}`))))
 }
 
 func TestNoStepExposesARestrictedCollection(t *testing.T) {

@@ -80,7 +80,9 @@ func (p *plan) createCollection(name string, created map[string]bool) {
 	setPromises(&first, promises)
 	s := p.add(definition.Create, object(kindCollection, name), []string{"collections", name}, placementDetails(want.Placement))
 	s.does(phaseCollections, variant(want, "createCollection", "createKeyValueCollection"), func(ctx context.Context, t *target) error {
-		return errorOf(t.service.CreateCollection(ctx, t.call, collectionRequest(name, first)))
+		r := collectionRequest(name, first)
+		r.RestoreSchema = t.copying
+		return errorOf(t.service.CreateCollection(ctx, t.call, r))
 	})
 	created[name] = true
 	p.setProperties(phaseTighten, name, first, want)

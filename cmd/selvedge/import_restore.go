@@ -207,6 +207,9 @@ func (r *collectionRestore) declare(ctx context.Context, d *client.Definition) e
 			change[name] = v
 		}
 	}
+	if change["schema"] != nil {
+		change["restoreSchema"] = true
+	}
 	if change["invariants"] != nil {
 		existing, err := r.client.Properties(ctx, d.Name)
 		if err != nil {

@@ -46,9 +46,10 @@ func exportFixtures() map[string][]string {
 			`POST /index?collection=$c {"type":"ttl","fields":["until"],"expireAfter":0}`, `POST /document/$c [{"a":1},{"a":2}]`},
 		"pairs": {`POST /kv/$c?expiration=true {"schema":{"rule":{"required":["value"]}}}`, `PUT /kv/$c/value [{"_key":"k","value":"1","expireAt":99999999999}]`},
 		"lenient": {`POST /collection {"name":"$c"}`, `POST /document/$c {"_key":"old"}`,
-			`PUT /collection/$c/properties {"schema":{"rule":{"required":["a"]},"level":"moderate"}}`},
-		"tree":  {`POST /collection {"name":"$c","invariants":{"reference":{"boss":"$c"}}}`, `POST /document/$c {"_key":"z"}`, `POST /document/$c {"_key":"a","boss":"z"}`},
-		"empty": {`POST /collection {"name":"$c","invariants":{"unique":[["email"]]}}`},
+			`PUT /collection/$c/properties {"restoreSchema":true,"schema":{"rule":{"required":["a"],"items":{"type":"int"}},"level":"moderate"}}`},
+		"flawed": {`POST /collection {"name":"$c","restoreSchema":true,"schema":{"rule":{"items":{"type":"int"}}}}`},
+		"tree":   {`POST /collection {"name":"$c","invariants":{"reference":{"boss":"$c"}}}`, `POST /document/$c {"_key":"z"}`, `POST /document/$c {"_key":"a","boss":"z"}`},
+		"empty":  {`POST /collection {"name":"$c","invariants":{"unique":[["email"]]}}`},
 	}
 }
 

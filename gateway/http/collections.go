@@ -138,6 +138,7 @@ func decodeCollection(body value.Value) (api.CollectionRequest, error) {
 		System: f.flag("isSystem", false), WaitForSync: f.flag("waitForSync", false), AllowAsync: f.flag("allowAsync", false),
 		Stream: f.flag("stream", false) || f.flag("hasStream", false), Events: f.flag("events", false), KeyOptions: f.sub("keyOptions"), CRDT: f.sub("crdt"), TimeSeries: f.sub("timeseries")}
 	r.Schema, _ = body.Get("schema")
+	r.RestoreSchema = f.flag("restoreSchema", false)
 	r.Consistency, r.Materialized, r.Placement = f.text("consistency"), f.text("materialized"), f.placement()
 	for _, m := range body.Members() { // what changes how documents are kept is not passed over for a capital letter
 		for _, name := range []string{"timeseries", "crdt", "schema", "strong", "invariants", "materialized"} {
@@ -183,7 +184,7 @@ func decodeProperties(body value.Value) (api.PropertiesChange, error) {
 		p.Stream = f.flagOr("stream")
 	}
 	if v, ok := body.Get("schema"); ok {
-		p.Schema = &v
+		p.Schema, p.RestoreSchema = &v, f.flag("restoreSchema", false)
 	}
 	if _, ok := body.Get("consistency"); ok { // null takes it away
 		text := f.text("consistency")

@@ -159,3 +159,18 @@ func TestCollectionOptionsAreHonouredOrRefused(t *testing.T) {
 		t.Errorf("changed: %s", got)
 	}
 }
+
+func TestOnlyStoredRulesMayHaveIgnoredConstraints(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const rule = `"rule":{"properties":{"n":{"multipleOf":0}}}`
+	properties := base + "/collection/c/properties"
+	w.bad(400, 1621, "POST", base+"/collection", `{"name":"c","schema":{`+rule+`}}`)
+	w.bad(400, 1621, "POST", base+"/kv/k", `{"schema":{`+rule+`}}`)
+	w.good(200, "POST", base+"/collection", `{"name":"c","restoreSchema":true,"schema":{`+rule+`}}`)
+	w.bad(409, 1207, "POST", base+"/collection", `{"name":"c","schema":{`+rule+`}}`)
+	w.good(202, "POST", base+"/document/c", `{"n":1}`)
+	w.good(200, "PUT", properties, `{"waitForSync":true}`)
+	w.good(200, "PUT", properties, `{"schema":{"level":"new",`+rule+`}}`)
+	w.bad(400, 1621, "PUT", properties, `{"schema":{"rule":{"properties":{"n":{"type":"int"}}}}}`)
+}
