@@ -225,7 +225,7 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	if _, err := (fabric.SchemaDeclaration{Collection: &spec, Schema: r.Schema, Restore: r.RestoreSchema}).Check(c.Fabric); err != nil {
+	if _, err := (fabric.SchemaDeclaration{Collection: &spec, Schema: r.Schema, Restore: r.RestoreSchema}).Check(ctx, c.Fabric); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	declared, err := declarations(r.CRDT)
@@ -466,7 +466,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	}
 	var err error
 	if p.Schema != nil {
-		if change.Extra[extraSchema], err = (fabric.SchemaDeclaration{Collection: &got.CollectionSpec, Schema: *p.Schema, Restore: p.RestoreSchema}).Check(c.Fabric); err != nil {
+		if change.Extra[extraSchema], err = (fabric.SchemaDeclaration{Collection: &got.CollectionSpec, Schema: *p.Schema, Restore: p.RestoreSchema}).Check(ctx, c.Fabric); err != nil {
 			return CollectionInfo{}, AsError(err)
 		}
 	}

@@ -1,7 +1,10 @@
 package fabric
 
 import (
+	"context"
+
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/validation"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -14,7 +17,7 @@ type SchemaDeclaration struct {
 }
 
 // Check is ParseSchema with the further checks for a rule that the collection does not have yet.
-func (d SchemaDeclaration) Check(f *Fabric) (string, error) {
+func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error) {
 	text, err := ParseSchema(d.Schema)
 	if err != nil || text == "" {
 		return "", err
@@ -30,7 +33,23 @@ func (d SchemaDeclaration) Check(f *Fabric) (string, error) {
 	if err != nil {
 		return "", failure(SchemaInvalid, "%v", err).from(err)
 	}
-	return text, nil
+	if compiled.HasLargeClasses() && !d.Collection.Local {
+		err = f.Require(ctx, feature.LargeClasses)
+	}
+	return text, err
+}
+
+// HasLargeClasses reports whether the rule of a replicated collection needs feature.LargeClasses.
+func HasLargeClasses(collections []*Collection) bool {
+	for _, c := range collections {
+		if c.Local || c.Validator == nil {
+			continue
+		}
+		if rule, err := validation.Compile(storedRule(c)); err == nil && rule.HasLargeClasses() {
+			return true
+		}
+	}
+	return false
 }
 
 // storedRule returns the JSON Schema of a collection, or null.

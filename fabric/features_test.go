@@ -5,9 +5,11 @@ import (
 	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // TestPromisesWaitForOldVersions declares while a member runs an older program, while one is not heard, and after it is.
@@ -59,5 +61,32 @@ func TestJoinLevelOfCompactedStreams(t *testing.T) {
 	}
 	if level := f.JoinLevel(); level != feature.Compaction {
 		t.Errorf("level %d is needed to join, want %d", level, feature.Compaction)
+	}
+}
+
+func TestLargeClassesWaitForOldVersions(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		pattern               string
+		level                 uint32
+		local, refused, inUse bool
+	}{
+		{pattern: `\pL+`, level: feature.LargeClasses - 1},
+		{pattern: `\pL{50}`, level: feature.LargeClasses - 1, local: true},
+		{pattern: `\pL{50}`, level: feature.LargeClasses - 1, refused: true},
+		{pattern: `\pL{50}`, level: feature.LargeClasses, inUse: true},
+	} {
+		f := streaming(t, func() uint32 { return c.level })
+		t.Cleanup(func() { _ = f.Close() })
+		spec := fabric.CollectionSpec{Name: "names", Type: fabric.DocumentCollection, Local: c.local}
+		rule := value.Object().With("pattern", value.String(c.pattern))
+		text, err := fabric.SchemaDeclaration{Collection: &spec, Schema: value.Object().With("rule", rule)}.Check(t.Context(), f)
+		if err == nil {
+			spec.Extra = map[string]string{schema.ExtraSchema: text}
+			_, err = f.CreateCollection(t.Context(), spec, nil)
+		}
+		if inUse := fabric.HasLargeClasses(f.Schema().All()); (err != nil) != c.refused || inUse != c.inUse {
+			t.Errorf("%+v: %v, in use: %v", c, err, inUse)
+		}
 	}
 }

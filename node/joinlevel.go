@@ -19,6 +19,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		level uint32
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
+		{feature.LargeClasses, func(f *fabric.Fabric) (bool, error) { return fabric.HasLargeClasses(f.Schema().All()), nil }},
 		{feature.Applications, hasApplicationCollections},
 		{feature.Applications, function.HasApplicationOptions},
 		{feature.Cells, pipelinerunner.NeedsCells},

@@ -9,10 +9,25 @@ import (
 const (
 	maxRegexpBytes        = 16 << 10
 	maxRegexpInstructions = 20000 // about 1 MB
+	runesPerInstruction   = 8     // that take about the same memory
 )
 
+var errRegexpSize = errors.New("the regular expression is too large once its repetitions are written out")
+
+// pattern is a compiled expression that prints as its author wrote it.
+type pattern struct {
+	*regexp.Regexp
+	text string
+}
+
+// String implements jsonschema.Regexp.
+func (p pattern) String() string { return p.text }
+
 // Regexp compiles an untrusted RE2 expression, and refuses one that would need much memory.
-func Regexp(text string) (*regexp.Regexp, error) {
+func Regexp(text string) (*regexp.Regexp, error) { return compileRegexp(text, true) }
+
+// compileRegexp implements Regexp. Without largeClasses, it accepts only what versions below feature.LargeClasses accept.
+func compileRegexp(text string, largeClasses bool) (*regexp.Regexp, error) {
 	if len(text) > maxRegexpBytes {
 		return nil, errors.New("the regular expression is too long")
 	}
@@ -20,17 +35,33 @@ func Regexp(text string) (*regexp.Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	if regexpSize(tree) > maxRegexpInstructions {
-		return nil, errors.New("the regular expression is too large once its repetitions are written out")
+	if regexpSize(tree, true) <= maxRegexpInstructions {
+		return regexp.Compile(text)
 	}
-	return regexp.Compile(text)
+	if !largeClasses || regexpSize(tree, false)+countRunes(tree)/runesPerInstruction > maxRegexpInstructions {
+		return nil, errRegexpSize
+	}
+	// Repetitions share the ranges of a class, except in the one-pass matcher. Go builds that only if the first instruction is ^.
+	return regexp.Compile("(?:)" + text)
 }
 
-// regexpSize bounds the instructions of a compiled expression: repetitions multiply.
-func regexpSize(re *syntax.Regexp) int {
-	size := 1 + len(re.Rune)
+// countRunes counts the characters and range bounds of an expression, without repetitions.
+func countRunes(re *syntax.Regexp) int {
+	n := len(re.Rune)
 	for _, sub := range re.Sub {
-		if size += regexpSize(sub); size > maxRegexpInstructions {
+		n += countRunes(sub)
+	}
+	return n
+}
+
+// regexpSize bounds the instructions of a compiled expression: repetitions multiply. withRanges includes the ranges of classes.
+func regexpSize(re *syntax.Regexp, withRanges bool) int {
+	size := 1
+	if withRanges || re.Op != syntax.OpCharClass {
+		size += len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		if size += regexpSize(sub, withRanges); size > maxRegexpInstructions {
 			return size
 		}
 	}

@@ -14,11 +14,12 @@ import (
 
 // Rule is a compiled JSON Schema. It belongs to one goroutine at a time, since it counts its steps.
 type Rule struct {
-	schema     *jsonschema.Schema
-	subschemas int
-	steps      int   // remaining for the current check
-	fallback   bool  // the rule names no draft, and is not valid in the newest one
-	ignored    error // see Ignored
+	schema       *jsonschema.Schema
+	subschemas   int
+	steps        int   // remaining for the current check
+	fallback     bool  // the rule names no draft, and is not valid in the newest one
+	ignored      error // see Ignored
+	largeClasses bool  // see HasLargeClasses
 }
 
 // These constants limit the steps of a check. A step is one subschema applied, or one member or element that it inspects. A
@@ -38,6 +39,17 @@ var errSteps = fmt.Errorf("%w: checking takes too many steps; give the rule fewe
 
 // Compile prepares a JSON Schema.
 func Compile(rule value.Value) (*Rule, error) {
+	// The limit of older versions comes first, because a refused pattern can decide the draft of a stored rule.
+	if compiled, err := compileAnyDraft(rule, false); err == nil {
+		return compiled, nil
+	}
+	return compileAnyDraft(rule, true)
+}
+
+// HasLargeClasses reports whether the rule has a pattern that versions below feature.LargeClasses cannot compile.
+func (r *Rule) HasLargeClasses() bool { return r.largeClasses }
+
+func compileAnyDraft(rule value.Value, largeClasses bool) (*Rule, error) {
 	size := 0
 	text := toLibraryValue(rule, &size)
 	drafts := []*jsonschema.Draft{jsonschema.Draft2020, jsonschema.Draft2019, jsonschema.Draft4}
@@ -46,7 +58,7 @@ func Compile(rule value.Value) (*Rule, error) {
 	}
 	var first error
 	for _, draft := range drafts {
-		compiled, err := compile(text, draft)
+		compiled, err := compile(text, draft, largeClasses)
 		if err == nil {
 			return compiled, nil
 		}
@@ -57,18 +69,18 @@ func Compile(rule value.Value) (*Rule, error) {
 	return nil, first
 }
 
-func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
+func compile(doc any, draft *jsonschema.Draft, largeClasses bool) (*Rule, error) {
 	const ruleURL = "urn:selvedge:rule"
-	r := &Rule{fallback: draft != jsonschema.Draft2020}
+	r := &Rule{fallback: draft != jsonschema.Draft2020, largeClasses: largeClasses}
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(draft)
 	c.UseLoader(noLoader{})
 	c.UseRegexpEngine(func(text string) (jsonschema.Regexp, error) {
-		re, err := Regexp(text)
+		re, err := compileRegexp(text, largeClasses || r.schema != nil) // once the rule is compiled, texts come from documents
 		if err != nil {
 			return nil, err
 		}
-		return re, nil
+		return pattern{re, text}, nil
 	})
 	c.AssertFormat()
 	c.AssertVocabs()

@@ -71,9 +71,11 @@ const (
 	Regions = 24
 	// IdleHeartbeats suspends the heartbeats of idle fabrics.
 	IdleHeartbeats = 25
+	// LargeClasses compiles schemas whose patterns repeat a large character class many times, such as \p{L}{1,50}.
+	LargeClasses = 26
 
 	// Current is the level of this program.
-	Current = IdleHeartbeats
+	Current = LargeClasses
 )
 
 // row describes a level in error messages.
@@ -112,6 +114,7 @@ var table = [Current + 1]row{
 	Regions:      {name: "regions", risk: "would store regional rows everywhere"},
 
 	IdleHeartbeats: {name: "the suspension of idle heartbeats"},
+	LargeClasses:   {name: "schema patterns that repeat large character classes", risk: "would refuse all writes to the collection"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
