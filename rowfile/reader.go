@@ -133,6 +133,9 @@ type Detected struct {
 	// LinesAboveHeader and LinesAboveRows are set with HeaderLine. Like Options.Above, they do not count a line sep=.
 	LinesAboveHeader int `json:"linesAboveHeader,omitempty"`
 	LinesAboveRows   int `json:"linesAboveRows,omitempty"`
+	// SheetWidth is the number of names that Options.Columns needs for the first rows of a sheet. It counts from column A, and
+	// includes the empty columns that Columns omits.
+	SheetWidth int `json:"sheetWidth,omitempty"`
 }
 
 // Column is a column of a table and the type of its values.

@@ -85,6 +85,9 @@ func (s *sheetSource) open(book *xlsx.Workbook, sheet xlsx.Sheet) error {
 	if err != nil {
 		return err
 	}
+	for _, row := range head {
+		s.reader.detected.SheetWidth = max(s.reader.detected.SheetWidth, row.Cells[len(row.Cells)-1].Column+1)
+	}
 	names, last := s.options.Columns, s.above()
 	if len(names) == 0 {
 		if names, last, err = s.readHeader(head, merges); err != nil {

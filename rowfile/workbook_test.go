@@ -209,3 +209,11 @@ func TestDamagedWorkbooksNameTheCause(t *testing.T) {
 	readAsFile("", strings.Replace(file, "Ana", "Eva", 1), rowfile.Options{}).wantError(t, "checksum", "checksum error")
 	readAsFile("", strings.ReplaceAll(file, "xl/styles.xml", "xl/stylez.xml"), rowfile.Options{}).wantError(t, "part", `"xl/styles.xml" is missing`)
 }
+
+func TestSheetWidthCountsEmptyColumns(t *testing.T) {
+	t.Parallel()
+	got := readSheet(rowfile.Options{}, texts("", "#1", "", "Ulm")+texts("", "#2", "", "Hof")).detected
+	if got.SheetWidth != 4 || len(got.Columns) != 2 {
+		t.Errorf("width %d, columns %v", got.SheetWidth, got.Columns)
+	}
+}

@@ -248,6 +248,18 @@ test('a file without a header may repeat a value in its first row', async ({ pag
   await shot(page, 'data-import-headerless')
 })
 
+test('a sheet without a header may have empty columns', async ({ page, open }) => {
+  const rows = Array.from({ length: 300 }, (_, n) => ['', n, n === 299 ? 'late' : '', 'Ulm'])
+  await choose(page, open, 'gaps', file('gaps.xlsx', workbook({ one: rows })))
+  await id(page, 'data-import-detected').getByText('Excel workbook').waitFor()
+  await page.getByText('Change how the file is read').click()
+  await id(page, 'data-import-header').uncheck()
+  await id(page, 'data-import-preview').getByText('column4').first().waitFor()
+  await imported(page, 'gaps', 'column4')
+  const { result } = await api('POST', '/cursor', { query: 'RETURN (FOR d IN gaps SORT d.column2 RETURN [d.column1, d.column2, d.column3, d.column4])' })
+  assert.deepEqual(result, [rows])
+})
+
 test('one of several files in an archive can be chosen', async ({ page, open }) => {
   await choose(page, open, 'archived', file('towns.zip', zip({ 'a.csv': 'n,town\n1,Ulm\n', 'b.csv': 'n,town\n2,Hof\n' })))
   await id(page, 'data-error').waitFor()

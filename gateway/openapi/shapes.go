@@ -57,7 +57,7 @@ var shapes = map[string]string{
 	"ImportReport": `{error: boolean, created: integer, errors: integer, empty: integer, updated: integer, ignored: integer, rows: integer, undecided?: integer, details?: [string],
 		badRows?: [{line: integer, errorNum: integer, errorMessage: string, document?: any}], warnings?: [string],
 		detected?: {format: string, compression?: string, encoding?: string, delimiter?: string, decimal?: string, headerLine?: integer,
-			linesAboveHeader?: integer, linesAboveRows?: integer, sheet?: string, columns?: [{name: string, type: string, ...}], ...}}`,
+			linesAboveHeader?: integer, linesAboveRows?: integer, sheet?: string, sheetWidth?: integer, columns?: [{name: string, type: string, ...}], ...}}`,
 	"Error": `{error: boolean, code: integer, errorNum: integer, errorCode?: string, errorMessage: string, region?: string, urls?: [string], movedTo?: string, errorHelp?: string, functionError?: {code: string, data: any}, ...}`,
 	"Done":  `{...Ok, result: boolean}`,
 	"Item": `{id?: string, _id?: string, _key?: string, _rev?: string, _oldRev?: string, ignored?: boolean, provisional?: boolean, old?: Document, new?: Document, error?: boolean, errorNum?: integer,

@@ -131,7 +131,7 @@ export class ImportForm {
     if (detected) this.setDetected(detected)
     this.measuredWith = options
     this.linesAboveRows = detected?.linesAboveRows ?? 1
-    this.columnCount = detected?.columns?.length ?? 0
+    this.columnCount = detected?.sheetWidth ?? detected?.columns?.length ?? 0
   }
 
   /** The parameters that say how the file is read. */

@@ -6,7 +6,7 @@ const ATTEMPTS = 30 // at a location that is overloaded
 
 /**
  * @typedef {{line: number, errorMessage: string, document?: object}} BadRow
- * @typedef {{format: string, compression?: string, encoding?: string, delimiter?: string, decimal?: string, headerLine?: number, linesAboveHeader?: number, linesAboveRows?: number, sheet?: string, columns?: {name: string, type: string}[]}} Detected
+ * @typedef {{format: string, compression?: string, encoding?: string, delimiter?: string, decimal?: string, headerLine?: number, linesAboveHeader?: number, linesAboveRows?: number, sheet?: string, sheetWidth?: number, columns?: {name: string, type: string}[]}} Detected
  * @typedef {{rows: number, created: number, updated: number, ignored: number, errors: number, undecided?: number, badRows?: BadRow[], detected?: Detected, warnings?: string[]}} Report
  * @typedef {Report & {documents: Map<string, string>[], whole: boolean}} Preview the documents have the JSON text of each member
  * @typedef {Record<string, string | number | boolean | undefined>} Query
