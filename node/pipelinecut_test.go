@@ -77,3 +77,37 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 		}
 	}
 }
+
+func TestResumeDuringACutKeepsTheOtherDeployment(t *testing.T) {
+	t.Parallel()
+	dev := startDev(t, "fra,syd", t.TempDir())
+	t.Cleanup(func() { closeDev(t, dev) })
+	send := func(at, method, path, body string) value.Value {
+		t.Helper()
+		status, text := asks(t, dev.Node(at), "apikey "+key, method, "/_api"+path, body)
+		if status >= 300 && method != "GET" {
+			t.Fatalf("%s %s: %d %s", method, path, status, text)
+		}
+		result, _ := value.Lazy(text).Get("result")
+		return result
+	}
+	await := func(part string) {
+		t.Helper()
+		eventually(t, "syd has "+part, func() bool { return strings.Contains(send("syd", "GET", "/pipelines/p", "").String(), part) })
+	}
+	const program = "CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"
+	send("fra", "PUT", "/pipelines/p", `{"active":false,"text":"`+program+`"}`)
+	await(program)
+	send("fra", "PUT", "/mesh/links/fra/syd", `{"state":"cut"}`)
+	deployed := send("fra", "PUT", "/pipelines/p", `{"text":"`+program+` -- newer"}`)
+	send("syd", "PATCH", "/streamapps/p/active", "")
+	send("fra", "DELETE", "/mesh/links", "")
+	await("newer")
+	merged := send("syd", "GET", "/pipelines/p", "")
+	for _, name := range []string{"text", "user", "deployed", "active"} {
+		want, _ := deployed.Get(name)
+		if got, found := merged.Get(name); !found || got.String() != want.String() {
+			t.Errorf("%s is %s, want %s", name, got, want)
+		}
+	}
+}

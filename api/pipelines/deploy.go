@@ -55,10 +55,7 @@ func ProgramName(text string) (string, error) {
 // and collections in it.
 func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, error) {
 	env := functions.CallEnv(p.service, c)
-	plan, err := checkPipeline(c, &r)
-	if err == nil && r.Active {
-		err = cmp.Or(p.checkSinkQueries(ctx, c, r.Text), pipelinerunner.CheckScripts(ctx, env, plan.Program))
-	}
+	plan, err := p.checkDeployment(ctx, c, &r)
 	if err != nil {
 		return Info{}, err
 	}
@@ -113,7 +110,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	return info, err
 }
 
-// Stop pauses a pipeline until it is deployed again.
+// Stop pauses a pipeline until it is resumed or deployed again.
 func (p Verbs) Stop(ctx context.Context, c *api.Call, name string) (Info, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return Info{}, err
@@ -136,6 +133,15 @@ func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field val
 	}
 	c.Observe(receipt.Vector)
 	return p.Get(ctx, c, name)
+}
+
+// checkDeployment is checkPipeline, followed by the checks of the secrets, saved queries and scripts of an active program.
+func (p Verbs) checkDeployment(ctx context.Context, c *api.Call, r *DeployRequest) (*flow.Plan, error) {
+	plan, err := checkPipeline(c, r)
+	if err == nil && r.Active {
+		err = cmp.Or(p.checkSinkQueries(ctx, c, r.Text), pipelinerunner.CheckScripts(ctx, functions.CallEnv(p.service, c), plan.Program))
+	}
+	return plan, err
 }
 
 // checkPipeline compiles a program, and checks what does not depend on the stored pipelines.

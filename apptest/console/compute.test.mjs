@@ -173,8 +173,13 @@ test('all that runs is listed with its figures and on the map', async ({ page, o
   assert.deepEqual((await api('GET', '/pipelines/averages')).result.locations.sort(), ['syd', 'tok'])
   const newer = `-- deployed elsewhere\n${(await api('GET', '/pipelines/averages')).result.text}`
   await api('PUT', '/pipelines/averages', { text: newer })
+  const sent = []
+  page.on('request', (request) => { if (request.method() === 'PUT') sent.push(request.postDataJSON()) })
   await id(page, 'compute-stop').click()
   await page.locator('[data-state=stopped]').first().waitFor()
   const { active, text, locations } = (await api('GET', '/pipelines/averages')).result
   assert.deepEqual([active, text, locations.sort()], [false, newer, ['syd', 'tok']])
+  await id(page, 'compute-stop').getByText('Start').click()
+  await id(page, 'compute-stop').getByText('Stop').waitFor()
+  assert.deepEqual(sent, [{ active: false }, { active: true }])
 })

@@ -156,6 +156,21 @@ func Find(f *fabric.Fabric, name string) (*Definition, error) {
 	return find(v, name)
 }
 
+// FindRevision returns a definition that the fabric itself stores, or nil, and its revision for a conditional write.
+func FindRevision(f *fabric.Fabric, name string) (*Definition, string, error) {
+	v := f.View()
+	defer closeView(v)
+	d, err := find(v, name)
+	if d == nil {
+		return nil, "", err
+	}
+	stored, _, err := v.Get(Collection, name)
+	if err != nil {
+		return nil, "", err
+	}
+	return d, stored.Rev(), nil
+}
+
 func find(v *fabric.View, name string) (*Definition, error) {
 	all, err := list(v)
 	if i := slices.IndexFunc(all, func(d Definition) bool { return d.Name == name }); i >= 0 && err == nil {

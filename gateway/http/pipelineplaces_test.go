@@ -2,8 +2,10 @@ package http
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -55,8 +57,84 @@ func TestStopKeepsTheProgram(t *testing.T) {
 		if got := w.good(200, "GET", path, ""); field(t, got, "result.active").Bool() || field(t, got, "result.text").Str() != program {
 			t.Errorf("stopped by %s: %s", request[0], got)
 		}
+		w.good(200, request[0], strings.Replace(request[1], "false", "true", 1), strings.Replace(request[2], "false", "true", 1))
+		if got := w.good(200, "GET", path, ""); !field(t, got, "result.active").Bool() || field(t, got, "result.text").Str() != program {
+			t.Errorf("resumed by %s: %s", request[0], got)
+		}
 	}
 	w.bad(400, 10, "PUT", path, `{"active":false,"locations":[]}`)
-	w.bad(400, 10, "PUT", path, `{"active":true}`)
-	w.bad(403, 11, "PUT", path, stop, w.caller("writer", `{"fabric":["read","write"]}`)...)
+	w.bad(400, 10, "PUT", path, `{"active":true,"locations":[]}`)
+	w.bad(400, 10, "PUT", path, `{"active":null}`)
+	w.bad(400, 10, "PUT", path, `{"restart":true}`)
+	w.bad(404, 30080, "PUT", path+"2", `{"active":true}`)
+	writer := w.caller("writer", `{"fabric":["read","write"]}`)
+	w.bad(403, 11, "PUT", path, stop, writer...)
+	w.bad(403, 11, "PUT", path, `{"active":true}`, writer...)
+}
+
+func TestResumeRacesWithDeployAndDrop(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const path, program = base + "/pipelines/p", "CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"
+	race := func(method, body string) {
+		w.good(200, "PUT", path, `{"active":false,"text":"`+program+`"}`)
+		var resumes sync.WaitGroup
+		defer resumes.Wait()
+		for range 3 {
+			resumes.Go(func() {
+				if a := w.call("PATCH", base+"/streamapps/p/active", ""); a.status != 200 && method != "DELETE" {
+					t.Errorf("resume: %s", a.body)
+				}
+			})
+		}
+		w.good(200, method, path, body)
+	}
+	for range 20 {
+		race("PUT", `{"text":"`+program+` -- newer"}`)
+		if got := w.good(200, "GET", path, ""); field(t, got, "result.text").Str() == program {
+			t.Fatalf("the deployment is reverted: %s", got)
+		}
+		race("DELETE", "")
+		w.bad(404, 30080, "GET", path, "")
+		if got := w.good(200, "GET", base+"/streams/s/subscriptions", ""); len(field(t, got, "result").Items()) > 0 {
+			t.Fatalf("the dropped pipeline has a subscription: %s", got)
+		}
+	}
+}
+
+func TestResumeChecksLikeADeployment(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const sink = `CREATE SINK out WITH (type = 'http', publisher.url = 'https://example.invalid/', `
+	for name, declaration := range map[string]string{
+		"header": sink + `headers = 'Host: x') (x LONG);`,
+		"secret": sink + `sign.secret = 'MISSING') (x LONG);`,
+		"script": `CREATE FUNCTION f[javascript] RETURN LONG { return 1 +; };`,
+	} {
+		path, text := base+"/pipelines/"+name, `"text":"CREATE STREAM s (x LONG); `+declaration+` INSERT INTO out SELECT x FROM s;"`
+		w.good(200, "PUT", path, `{"active":false,`+text+`}`)
+		want, got := w.call("PUT", path, `{`+text+`}`), w.call("PUT", path, `{"active":true}`)
+		if got.status == 200 || got.body != want.body {
+			t.Errorf("%s: got %s, want %s", name, got.body, want.body)
+		}
+	}
+}
+
+func TestResumeStartsInARecreatedInput(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "PUT", base+"/pipelines/p", `{"active":false,"text":"CREATE STREAM a (n LONG); CREATE STREAM b (n LONG); INSERT INTO c SELECT n FROM a; INSERT INTO c SELECT n FROM b;"}`)
+	starts := func() string {
+		d, err := pipelinerunner.Find(w.fabrics["demo/_system"], "p")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return field(t, d.Document(), "starts").Str()
+	}
+	before := starts()
+	w.good(202, "DELETE", base+"/streams/b?force=true", "")
+	w.good(200, "PATCH", base+"/streamapps/p/active", "")
+	if starts() == before {
+		t.Error("the start is still that of the dropped stream")
+	}
 }

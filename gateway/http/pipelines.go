@@ -52,15 +52,17 @@ func (q *request) deployPipeline() error {
 	}
 	f := object(body)
 	r := pipelines.DeployRequest{Name: q.path.at(1), Active: f.flag("active", true), Locations: f.texts("locations"), Restart: f.flagOr("restart")}
-	onlyStops := f.err == nil && !r.Active && len(body.Members()) == 1
-	if !onlyStops {
+	onlyActive := f.flagOr("active") != nil && len(body.Members()) == 1
+	if !onlyActive {
 		r.Text = f.want("text")
 	}
 	var p pipelines.Info
 	switch {
 	case f.err != nil:
 		return f.err
-	case onlyStops:
+	case onlyActive && r.Active:
+		p, err = q.pipelines().Resume(q.ctx, &q.call, r.Name)
+	case onlyActive:
 		p, err = q.pipelines().Stop(q.ctx, &q.call, r.Name)
 	default:
 		p, err = q.pipelines().Deploy(q.ctx, &q.call, r)

@@ -112,7 +112,7 @@ func (q *request) activateStreamApp() error {
 	if !active {
 		return q.appOf(q.pipelines().Stop(q.ctx, &q.call, p.Name))
 	}
-	return q.appOf(q.pipelines().Deploy(q.ctx, &q.call, pipelines.DeployRequest{Name: p.Name, Text: p.Text, Active: true}))
+	return q.appOf(q.pipelines().Resume(q.ctx, &q.call, p.Name))
 }
 
 func (q *request) askStreamApp() error {

@@ -147,9 +147,13 @@ class Detail {
     try {
       const path = `/pipelines/${segment(this.name)}`
       const { signal } = this.stopping
-      // The program may have changed since the page loaded. Older locations need it in the request even to stop.
-      const { text } = (await this.context.api.call('GET', path, { signal })).result
-      const { result } = await this.context.api.call('PUT', path, { body: { text, active }, signal })
+      const { api } = this.context
+      const { result } = await api.call('PUT', path, { body: { active }, signal }).catch(async (error) => {
+        if (error.code !== 'bad-parameter' || !/\btext\b/.test(error.message)) throw error
+        // An older location requires the program. Sending it back can revert a concurrent deployment.
+        const { text } = (await api.call('GET', path, { signal })).result
+        return api.call('PUT', path, { body: { text, active }, signal })
+      })
       this.deployed(result)
       this.context.toast('good', active ? `${visible(this.name)} is resumed` : `${visible(this.name)} is stopped. Its messages wait.`)
     } catch (error) {

@@ -1,0 +1,100 @@
+package pipelines
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const maxResumeAttempts = 5
+
+// Resume runs the stored program of a pipeline again, with the checks of an active deployment. It keeps the user and the
+// deployment time, which describe the program. The user grants nothing: a pipeline has all rights in its fabric.
+func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, error) {
+	if err := c.RequireAdmin(); err != nil {
+		return Info{}, err
+	}
+	for range maxResumeAttempts {
+		d, rev, err := pipelinerunner.FindRevision(c.Fabric, name)
+		if err != nil {
+			return Info{}, api.AsError(err)
+		}
+		if d == nil {
+			return Info{}, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
+		}
+		plan, err := p.checkResume(ctx, c, d)
+		if err != nil {
+			return Info{}, err
+		}
+		created, advice := missingTargets(c.Fabric, name, plan.Program), programWarnings(c, plan.Program)
+		failure := p.activate(ctx, c, d, rev, plan)
+		if failure == nil {
+			info, err := p.Get(ctx, c, name)
+			info.Created, info.Warnings = created, slices.Concat(advice, localInputWarnings(c.Fabric, d))
+			return info, err
+		}
+		current, currentRev, err := pipelinerunner.FindRevision(c.Fabric, name)
+		if err != nil || currentRev == rev {
+			return Info{}, api.AsError(failure)
+		}
+		// A concurrent drop or deployment may have removed the subscription just before activate created it again.
+		if subscribed := d.SubscribedStream(plan); !d.Scope.Regional() && !maySubscribe(current, subscribed) {
+			if err := p.unsubscribe(ctx, c, name, subscribed); err != nil {
+				return Info{}, err
+			}
+		}
+	}
+	return Info{}, api.Fail(errcode.WriteConflict, "the pipeline %s changed during each of %d attempts to resume it; retry the request", errcode.Quote(name), maxResumeAttempts)
+}
+
+// checkResume compiles a stored program, and refuses it if an active deployment would.
+func (p Verbs) checkResume(ctx context.Context, c *api.Call, d *pipelinerunner.Definition) (*flow.Plan, error) {
+	plan, err := p.checkDeployment(ctx, c, &DeployRequest{Name: d.Name, Text: d.Text, Active: true})
+	if err != nil {
+		return nil, err
+	}
+	_, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.Regions(c.Tenant, c.FabricName), d, d, plan)
+	return plan, cmp.Or(err, d.CheckLocations())
+}
+
+// activate provisions a pipeline and marks it as running, if its definition still has the revision rev.
+func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner.Definition, rev string, plan *flow.Plan) error {
+	env, next := functions.CallEnv(p.service, c), *stored
+	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, stored)
+	if err := p.provision(ctx, c, &next, stored, plan); err != nil {
+		return err
+	}
+	if err := setStarts(ctx, c, &next, stored, plan); err != nil {
+		return err
+	}
+	patch := value.Object(value.Member{Name: "stopped", Value: value.Null()})
+	if starts, found := next.Document().Get("starts"); found { // it differs, and so replicates, only if an input was recreated
+		patch = patch.With("starts", starts)
+	}
+	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, stored.Name, patch)
+	change.IfRev, change.KeepNull = rev, false
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})
+	if err != nil {
+		return err
+	}
+	c.Observe(receipt.Vector)
+	stored.DeclareOutbox(ctx, env)
+	return nil
+}
+
+// maySubscribe reports whether a definition, which may be nil, subscribes to a stream or has a program that this version cannot read.
+func maySubscribe(d *pipelinerunner.Definition, stream string) bool {
+	if d == nil {
+		return false
+	}
+	plan, err := pipelinerunner.Compile(d.Text)
+	return err != nil || d.SubscribedStream(plan) == stream
+}
