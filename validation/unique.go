@@ -3,6 +3,7 @@ package validation
 import (
 	"encoding/json"
 	"hash/maphash"
+	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
@@ -47,7 +48,9 @@ func (h *hasher) hash(v any) (sum uint64) {
 	case string:
 		return h.combine('"', maphash.String(h.seed, v))
 	case json.Number, float64:
-		if n := fraction(v); n != nil {
+		if digits, ok := v.(json.Number); ok && digits != "-0" && !strings.ContainsAny(string(digits), ".eE") {
+			sum = maphash.String(h.seed, string(digits)) // an integer is written as its fraction is
+		} else if n := fraction(v); n != nil {
 			sum = maphash.String(h.seed, n.RatString())
 		}
 		return h.combine('0', sum)

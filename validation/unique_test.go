@@ -14,7 +14,7 @@ func TestUniqueItems(t *testing.T) {
 		vectors = append(vectors, "["+signs.Replace(fmt.Sprintf("%015b", i))+"1]")
 	}
 	for items, want := range map[string]string{
-		strings.Join(vectors, ",") + "," + vectors[7]: "at /n: items at 7 and 20000 are equal",
+		strings.Join(vectors, ",") + "," + vectors[7]: "at /n: items at 7 and 20,000 are equal",
 		`1,-1,"1",[1],{"1":1},true,false,null,[],{}`:  "",
 		`9007199254740992,9007199254740993`:           "",
 		`{"a":1,"b":[2]},{"b":[2.0],"a":1}`:           "0 and 1",
