@@ -109,6 +109,7 @@ func (k *kpaths) measure(there *wave) error {
 
 // advance spreads the wave from the start by one step, and records the edges that it follows by the vertex that they lead into.
 func (k *kpaths) advance(there *wave, into map[Vertex][]half) error {
+	there.front = slices.DeleteFunc(there.front, func(v Vertex) bool { return v == k.to }) // no path goes beyond the target
 	front := there.front
 	if _, _, err := k.graph.spread(there, &wave{}); err != nil {
 		return err

@@ -183,11 +183,11 @@ func TestPathsFail(t *testing.T) {
 	}
 }
 
-func TestPathSearchesSkipOtherEdgesIntoTheTarget(t *testing.T) {
+func TestPathSearchesSkipOtherEdgesOfTheTarget(t *testing.T) {
 	t.Parallel()
 	m := &memory{directions: "o", arcs: []arc{{0, "x", "v/a", "v/b", 1}, {0, "y", "v/b", "v/hub", 1}}}
 	for i := range 100 {
-		m.arcs = append(m.arcs, arc{0, fmt.Sprint("e", i), fmt.Sprint("v/", i), "v/hub", 1})
+		m.arcs = append(m.arcs, arc{0, fmt.Sprint("e", i), fmt.Sprint("v/", i), "v/hub", 1}, arc{0, fmt.Sprint("out", i), "v/hub", fmt.Sprint("v/", i), 1})
 	}
 	g := New(Config{Source: m})
 	paths, err := g.AllShortestPaths("v/a", "v/hub")
