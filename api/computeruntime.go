@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/udf"
+	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
@@ -36,6 +37,8 @@ type ComputeRuntime struct {
 
 	logs  sync.Map // of *trigger.Log, by tenant and fabric
 	close func()
+
+	DeployLocks compute.DeployLocks
 }
 
 func newComputeRuntime(cfg *Config) *ComputeRuntime {

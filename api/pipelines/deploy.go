@@ -59,6 +59,11 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, err
 	}
+	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Fabric, r.Name)
+	if err != nil {
+		return Info{}, api.AsError(err)
+	}
+	defer unlock()
 	previous, err := replacedPipeline(c, r.Name)
 	if err != nil {
 		return Info{}, err

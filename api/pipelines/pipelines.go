@@ -205,6 +205,11 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
 	}
+	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Fabric, name)
+	if err != nil {
+		return api.AsError(err)
+	}
+	defer unlock()
 	d, err := findPipeline(c, name)
 	if err == nil {
 		err = pipelinerunner.CheckDrop(c.Fabric, d)

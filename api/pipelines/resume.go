@@ -22,7 +22,12 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 	if err := c.RequireAdmin(); err != nil {
 		return Info{}, err
 	}
-	for range maxResumeAttempts {
+	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Fabric, name)
+	if err != nil {
+		return Info{}, api.AsError(err)
+	}
+	defer unlock()
+	for range maxResumeAttempts { // other locations can still change the definition
 		d, rev, err := pipelinerunner.FindRevision(c.Fabric, name)
 		if err != nil {
 			return Info{}, api.AsError(err)
@@ -41,15 +46,8 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 			info.Created, info.Warnings = created, slices.Concat(advice, localInputWarnings(c.Fabric, d))
 			return info, err
 		}
-		current, currentRev, err := pipelinerunner.FindRevision(c.Fabric, name)
-		if err != nil || currentRev == rev {
+		if _, current, err := pipelinerunner.FindRevision(c.Fabric, name); err != nil || current == rev {
 			return Info{}, api.AsError(failure)
-		}
-		// A concurrent drop or deployment may have removed the subscription just before activate created it again.
-		if subscribed := d.SubscribedStream(plan); !d.Scope.Regional() && !maySubscribe(current, subscribed) {
-			if err := p.unsubscribe(ctx, c, name, subscribed); err != nil {
-				return Info{}, err
-			}
 		}
 	}
 	return Info{}, api.Fail(errcode.WriteConflict, "the pipeline %s changed during each of %d attempts to resume it; retry the request", errcode.Quote(name), maxResumeAttempts)
@@ -88,13 +86,4 @@ func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner
 	c.Observe(receipt.Vector)
 	stored.DeclareOutbox(ctx, env)
 	return nil
-}
-
-// maySubscribe reports whether a definition, which may be nil, subscribes to a stream or has a program that this version cannot read.
-func maySubscribe(d *pipelinerunner.Definition, stream string) bool {
-	if d == nil {
-		return false
-	}
-	plan, err := pipelinerunner.Compile(d.Text)
-	return err != nil || d.SubscribedStream(plan) == stream
 }

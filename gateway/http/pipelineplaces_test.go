@@ -102,6 +102,23 @@ func TestResumeRacesWithDeployAndDrop(t *testing.T) {
 	}
 }
 
+func TestDeployRacesWithDrop(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const path, body = base + "/pipelines/p", `{"active":false,"text":"CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"}`
+	for range 50 {
+		w.good(200, "PUT", path, body)
+		var drop sync.WaitGroup
+		drop.Go(func() { w.call("DELETE", path, "") })
+		w.call("PUT", path, body)
+		drop.Wait()
+		exists, subscriptions := w.call("GET", path, "").status == 200, w.good(200, "GET", base+"/streams/s/subscriptions", "")
+		if exists != (len(field(t, subscriptions, "result").Items()) == 1) {
+			t.Fatalf("the pipeline exists: %v, but the subscriptions are %s", exists, subscriptions)
+		}
+	}
+}
+
 func TestResumeChecksLikeADeployment(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
