@@ -35,6 +35,7 @@ func findIgnored(part *jsonschema.Schema, keywords map[string]any, fallback bool
 					place, name, part.DraftVersion, jsonschema.Draft2020)
 			}
 		case isUnset(name, v):
+		case part.Ref != nil && part.DraftVersion < 2019: // these drafts define that the siblings of $ref have no effect
 		default:
 			if ok, want := hasEffect(part, name, v); !ok {
 				return fmt.Errorf("at %s/%s: the constraint would be ignored; want %s", place, name, want)
@@ -95,7 +96,7 @@ func hasEffect(part *jsonschema.Schema, keyword string, v any) (ok bool, want st
 	case "allOf", "anyOf", "oneOf", "prefixItems":
 		return isArrayOf(v, isSchema), "an array of schemas"
 	case "items":
-		return isSchema(v) || part.DraftVersion < 2020 && isArrayOf(v, isSchema), "a schema; an array of schemas belongs under prefixItems"
+		return isSchema(v) || part.DraftVersion < 2020 && isArrayOf(v, isSchema), "a schema; an array of schemas belongs under prefixItems, unless $schema names an older draft"
 	case "not", "if", "then", "else", "contains", "propertyNames", "additionalProperties", "additionalItems", "unevaluatedProperties", "unevaluatedItems":
 		return isSchema(v), "a schema: an object or a boolean"
 	}

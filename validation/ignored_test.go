@@ -44,6 +44,7 @@ func TestIgnoredConstraints(t *testing.T) {
 		`{"items":{"minimum":0,"exclusiveMinimum":true,"const":1}}`:             "",
 		`{"items":{"title":7,"examples":"a","required":false,"maximum":null}}`:  "",
 		`{"items":{"required":["a","a"],"default":{"type":"int"}}}`:             "",
+		`{"minimum":0,"exclusiveMinimum":true,"$ref":"#/a","a":{}}`:             "",
 		`{"definitions":{"unused":{"type":"int"}}}`:                             "",
 		`{"$ref":"http://json-schema.org/draft-04/schema#"}`:                    "",
 		`{"$ref":"https://json-schema.org/draft/2020-12/schema"}`:               "",
