@@ -57,6 +57,11 @@ func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) 
 	if err := r.checkViewOptions(); err != nil {
 		return CollectionInfo{}, err
 	}
+	unlock, err := s.Compute.DeployLocks.Lock(ctx, &c.work, c.Fabric, "materialized query", r.Name)
+	if err != nil {
+		return CollectionInfo{}, AsError(err)
+	}
+	defer unlock()
 	if _, exists := c.Fabric.Collection(r.Name); exists {
 		return CollectionInfo{}, Fail(CollectionExists, "%s", quote(r.Name))
 	}

@@ -7,21 +7,26 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// DeployLocks serializes deploying, resuming and dropping one pipeline at a location. Each of these changes the definition and the
-// subscription in separate commits, so interleaving them could leave one without the other. The zero value is ready.
+// DeployLocks serializes the requests that change one pipeline, function or materialized query at a location. Such a request reads
+// the definition and then commits in several steps, which must not interleave with those of another. The zero value is ready.
 type DeployLocks struct {
 	held sync.Map // from deployLockKey to a channel that is closed on unlock
 }
 
 type deployLockKey struct {
-	fabric   *fabric.Fabric
-	pipeline string
+	fabric     *fabric.Fabric
+	kind, name string
 }
 
-// Lock waits for the lock of a pipeline, or for the end of ctx.
-func (l *DeployLocks) Lock(ctx context.Context, f *fabric.Fabric, pipeline string) (unlock func(), err error) {
-	key, released := deployLockKey{f, pipeline}, make(chan struct{})
-	for {
+// Waiter runs a blocking function without occupying its tenant's share of the processor, which the holder of a lock may need.
+type Waiter interface {
+	Wait(ctx context.Context, block func())
+}
+
+// Lock waits for the lock of a definition, or for the end of ctx.
+func (l *DeployLocks) Lock(ctx context.Context, w Waiter, f *fabric.Fabric, kind, name string) (unlock func(), err error) {
+	key, released := deployLockKey{f, kind, name}, make(chan struct{})
+	for ctx.Err() == nil {
 		other, held := l.held.LoadOrStore(key, released)
 		if !held {
 			return func() {
@@ -29,10 +34,12 @@ func (l *DeployLocks) Lock(ctx context.Context, f *fabric.Fabric, pipeline strin
 				close(released)
 			}, nil
 		}
-		select {
-		case <-other.(chan struct{}):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+		w.Wait(ctx, func() {
+			select {
+			case <-other.(chan struct{}):
+			case <-ctx.Done():
+			}
+		})
 	}
+	return nil, ctx.Err()
 }

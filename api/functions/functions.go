@@ -97,6 +97,11 @@ func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deploy
 	if err := prepareFunction(ctx, c, &d); err != nil {
 		return fn, err
 	}
+	unlock, err := f.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "function", d.Name)
+	if err != nil {
+		return fn, api.AsError(err)
+	}
+	defer unlock()
 	fn.Deployed = f.service.Now()
 	seen, err := function.Deploy(ctx, c.Fabric, &fn, &code)
 	if err != nil {
@@ -219,6 +224,11 @@ func (f Verbs) RollBack(ctx context.Context, c *api.Call, name, version string) 
 	if err := c.RequireAdmin(); err != nil {
 		return Deployment{}, err
 	}
+	unlock, err := f.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "function", name)
+	if err != nil {
+		return Deployment{}, api.AsError(err)
+	}
+	defer unlock()
 	found, seen, err := function.RollBack(ctx, c.Fabric, name, version, f.service.Now())
 	if errors.Is(err, function.ErrVersion) && version != "" {
 		return found, reply.VersionNotFound("%s has no version %s", errcode.Quote(name), errcode.Quote(version))
@@ -235,6 +245,11 @@ func (f Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
 	}
+	unlock, err := f.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "function", name)
+	if err != nil {
+		return api.AsError(err)
+	}
+	defer unlock()
 	seen, err := function.Drop(ctx, c.Fabric, name)
 	if err != nil {
 		return reply.Translate(err, name)

@@ -59,7 +59,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, err
 	}
-	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Fabric, r.Name)
+	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "pipeline", r.Name)
 	if err != nil {
 		return Info{}, api.AsError(err)
 	}

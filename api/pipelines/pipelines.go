@@ -205,7 +205,7 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
 	}
-	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Fabric, name)
+	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "pipeline", name)
 	if err != nil {
 		return api.AsError(err)
 	}

@@ -22,7 +22,7 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 	if err := c.RequireAdmin(); err != nil {
 		return Info{}, err
 	}
-	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Fabric, name)
+	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "pipeline", name)
 	if err != nil {
 		return Info{}, api.AsError(err)
 	}
