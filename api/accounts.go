@@ -115,6 +115,9 @@ func (s *Service) ChangeUser(ctx context.Context, c *Call, name string, change U
 	if name == access.RootUser && change.Active != nil && !*change.Active {
 		return User{}, Fail(Forbidden, "the user root stays active")
 	}
+	if !c.Identity.Root() {
+		change.Active = nil // root may have deactivated the caller since the request was authenticated
+	}
 	out, err := s.access.ChangeUser(ctx, c.Tenant, name, change)
 	return out, orNil(err)
 }
