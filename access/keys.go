@@ -183,7 +183,7 @@ func (a *Access) DropKey(ctx context.Context, tenant, id string) error {
 	if err != nil {
 		return err
 	}
-	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: writes})
+	err = a.commitRemovals(ctx, writes)
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrKeyNotFound, id)
 	}

@@ -351,11 +351,11 @@ func (y Tenancy) removals(tenant string) (out []fabric.Write, err error) {
 	return out, nil
 }
 
-// commitAll commits writes in batches of bounded size.
+// commitAll commits removals in batches of bounded size.
 func (y Tenancy) commitAll(ctx context.Context, writes []fabric.Write) error {
 	a := y.access
 	for part := range slices.Chunk(writes, 1000) {
-		if _, err := a.system.Commit(ctx, fabric.Transaction{Writes: part}); err != nil {
+		if err := a.commitRemovals(ctx, part); err != nil {
 			return err
 		}
 	}

@@ -309,7 +309,7 @@ func (a *Access) DropUser(ctx context.Context, tenant, name string) error {
 			writes = append(writes, w)
 		}
 	}
-	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: writes})
+	err = a.commitRemovals(ctx, writes)
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrUserNotFound, name)
 	}

@@ -1,0 +1,105 @@
+package access
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// cutOffCopy returns a second location with the state of the first. They exchange no writes until heal.
+func cutOffCopy(t *testing.T, a *Access) *Access {
+	t.Helper()
+	f, err := fabric.Open(fabric.Config{Name: "_system", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	noError(t, err)
+	t.Cleanup(func() { _ = f.Close() })
+	noError(t, a.system.AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "tok", Address: "tok:1"}))
+	s, err := a.system.OpenSnapshot(t.Context())
+	noError(t, err)
+	for i, last := 0, false; !last; i++ {
+		var data []byte
+		data, last, err = s.Chunk(i)
+		noError(t, err)
+		noError(t, f.InstallChunk(fabric.SnapshotMark{ID: s.ID(), Next: uint32(i)}, data, last, s.Vector(), 2))
+	}
+	noError(t, s.Close())
+	return open(t, f, nil)
+}
+
+// heal gives each location the writes of the other.
+func heal(t *testing.T, a, b *Access) {
+	t.Helper()
+	for from, to := range map[*fabric.Fabric]*fabric.Fabric{a.system: b.system, b.system: a.system} {
+		origin, _ := from.Membership()
+		for after := to.Seen().At(origin); after < from.Seen().At(origin); after = to.Seen().At(origin) {
+			data, _, err := from.ReadLog(origin, after, 1<<20)
+			noError(t, err)
+			past, err := to.Past(origin, after)
+			noError(t, err)
+			batch, err := codec.DecodeBatch(data, past)
+			noError(t, err)
+			if refused, err := to.ApplyRemote(batch.Entries); err != nil || len(refused) > 0 {
+				t.Fatal(refused, err)
+			}
+			noError(t, to.Await(t.Context(), to.Core().VisibleVector()))
+		}
+	}
+}
+
+// patchLater changes a holder at b until the change is later than all writes of a.
+func patchLater(t *testing.T, a, b *Access, h Holder) {
+	t.Helper()
+	for i := int64(0); i == 0 || b.system.Seen().At(2) <= a.system.Seen().At(1); i++ {
+		noError(t, b.SetAttributes(t.Context(), h, value.Object(field("n", value.Int(i)))))
+	}
+}
+
+func TestRestoredCredentialsDoNotAuthenticate(t *testing.T) {
+	t.Parallel()
+	a, ctx := people(t, "ann", "bob", "eve"), t.Context()
+	for _, name := range []string{"ann", "bob"} {
+		_, err := a.CreateKey(ctx, "t", name, name, "secret")
+		noError(t, err)
+	}
+	b := cutOffCopy(t, a)
+	noError(t, errors.Join(a.DropUser(ctx, "t", "ann"), a.DropUser(ctx, "t", "eve"), a.DropKey(ctx, "t", "bob"), a.DropKey(ctx, "t", "root")))
+	keys := []string{"ann", "bob", "root"}
+	for _, id := range keys {
+		patchLater(t, a, b, Holder{Tenant: "t", Name: id, Key: true})
+	}
+	password, no, yes := "pw", false, true
+	_, err := b.ChangeUser(ctx, "t", "ann", UserChange{Password: &password})
+	noError(t, err)
+	for _, active := range []*bool{&no, &yes} {
+		_, err := b.ChangeUser(ctx, "t", "eve", UserChange{Active: active})
+		noError(t, err)
+	}
+	heal(t, a, b)
+	_, err = a.Bootstrap(ctx, Root{APIKey: "t.root.secret"})
+	noError(t, err)
+	for _, at := range []*Access{a, b} {
+		for _, login := range [][2]string{{"ann", "pw"}, {"eve", "pw"}, {"eve", ""}} {
+			if _, _, err := at.Login(ctx, "t", login[0], "", login[1], false); !errors.Is(err, ErrUnauthorized) {
+				t.Errorf("the removed user %q: %v", login, err)
+			}
+		}
+		for _, id := range keys {
+			if _, err := at.byKey("t." + id + ".secret"); !errors.Is(err, ErrUnauthorized) {
+				t.Errorf("the removed key %s: %v", id, err)
+			}
+		}
+		noError(t, errors.Join(at.DropUser(ctx, "t", "ann"), at.DropKey(ctx, "t", "bob")))
+	}
+}
