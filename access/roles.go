@@ -212,9 +212,8 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 			writes = append(writes, w)
 		}
 	})
-	if err != nil || len(writes) == 0 {
+	if err != nil {
 		return err
 	}
-	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: writes})
-	return err
+	return b.commitExisting(ctx, writes) // a holder may have been removed since the scan
 }

@@ -140,13 +140,14 @@ func (s *Service) DropFabric(ctx context.Context, c *Call, name string) error {
 		return err
 	}
 	scopes := withRegions(slices.DeleteFunc(s.planet.ListFabrics(c.Tenant), func(f FabricInfo) bool { return f.Name != name }))
+	ctx = context.WithoutCancel(ctx) // a queued drop commits even if the request ends, and its roles must go with it
 	if err := s.planet.DropFabric(ctx, c.Tenant, name); err != nil {
 		return AsError(err)
 	}
+	defer Regions{s, c}.forget(append(scopes, name)...)
 	if err := s.access.ForgetFabric(ctx, c.Tenant, name); err != nil {
-		return AsError(err)
+		return AsError(err).WithHelp("The fabric is dropped, but its roles and grants remain. To remove them, create the fabric and drop it again.")
 	}
-	Regions{s, c}.forget(append(scopes, name)...)
 	return nil
 }
 

@@ -1,0 +1,38 @@
+package access
+
+import (
+	"context"
+	"sync"
+	"testing"
+)
+
+// hookedContext calls a function whenever a commit consults the context.
+type hookedContext struct {
+	context.Context
+	hook func()
+}
+
+func (c hookedContext) Err() error {
+	c.hook()
+	return c.Context.Err()
+}
+
+func (c hookedContext) Value(key any) any {
+	c.hook()
+	return c.Context.Value(key)
+}
+
+func TestForgetFabricSkipsRemovedHolders(t *testing.T) {
+	t.Parallel()
+	names := []string{"ann", "bob", "eve"}
+	a, ctx := people(t, names...), t.Context()
+	for _, name := range names {
+		noError(t, a.SetRoles(ctx, Holder{Tenant: "t", Name: name}, "shop", []string{RoleRead}))
+	}
+	afterScan := sync.OnceFunc(func() { noError(t, a.DropUser(ctx, "t", "bob")) })
+	noError(t, a.ForgetFabric(hookedContext{ctx, afterScan}, "t", "shop"))
+	noError(t, a.CheckUnheld("t", "shop", RoleRead))
+	if _, err := a.User("t", "bob"); err == nil {
+		t.Error("the removed user exists")
+	}
+}
