@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -227,8 +228,9 @@ func TestResultsAreOfDeclaredTypes(t *testing.T) {
 }
 
 // TestGrowthIsBounded checks that what would be much larger than its arguments is refused before it is made.
+// It measures the allocations of the process, so it runs alone.
 func TestGrowthIsBounded(t *testing.T) {
-	t.Parallel()
+	repeat := func(s string, n int) value.Value { return value.String(strings.Repeat(s, n)) }
 	long := value.String(strings.Repeat("a", 1000))
 	many := make([]value.Value, 2000)
 	for i := range many {
@@ -252,9 +254,17 @@ func TestGrowthIsBounded(t *testing.T) {
 		"DATE_FORMAT":   {number(0), value.String(strings.Repeat("%z", 10000))},
 		"TOKENS":        {value.String(strings.Repeat("a b ", 2000)), value.String("text_en")},
 		"UNIQUE":        {list},
+
+		"REGEX_REPLACE of one match":     {repeat("a", 10_000), value.String(".+"), repeat("$0", 1000)},
+		"REGEX_REPLACE with groups":      {repeat("a", 20_000), repeat("()", 100), long},
+		"REGEX_SPLIT with groups":        {repeat("a", 3000), repeat("()", 100)},
+		"REGEX_SPLIT with unused groups": {repeat("a", 20_000), value.String("a|b" + strings.Repeat("()", 100))},
+		"SPLIT at a separator":           {repeat(",", 300_000), value.String(",")},
+		"SUBSTITUTE by an object":        {repeat("1", 100), list, value.Object(value.Member{Name: "a", Value: repeat("a", 15_000)})},
+		"CONCAT_SEPARATOR":               {repeat("a", 20_000), list},
 	}
 	for name, args := range calls {
-		f, _ := fn.Lookup(name)
+		f, _ := fn.Lookup(strings.Fields(name)[0])
 		var w warnings
 		c := testContext(&w)
 		asked := 0
@@ -264,8 +274,19 @@ func TestGrowthIsBounded(t *testing.T) {
 			}
 			return nil
 		}
-		if got := f.Eval(c, args); w.failed == nil {
+		var got value.Value
+		var before, after runtime.MemStats
+		testing.AllocsPerRun(1, func() { // its first run fills the caches
+			asked, w.failed = 0, nil
+			runtime.ReadMemStats(&before)
+			got = f.Eval(c, args)
+			runtime.ReadMemStats(&after)
+		})
+		if w.failed == nil {
 			t.Errorf("%s made %.80s unasked", name, got.String())
+		}
+		if mb := (after.TotalAlloc - before.TotalAlloc) >> 20; mb > 24 {
+			t.Errorf("%s allocated %d MB before it was refused", name, mb)
 		}
 	}
 }

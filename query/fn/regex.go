@@ -150,8 +150,9 @@ func evalRegexSplit(c *Context, a []value.Value) value.Value {
 	}
 	text := ToString(a[0])
 	var out []value.Value
-	from := 0
-	for _, m := range re.FindAllStringSubmatchIndex(text, matches) {
+	from, charged := 0, 0
+	found := newMatcher(re, text, matches)
+	for m := found.next(c); m != nil; m = found.next(c) {
 		if m[1] == 0 || m[0] == m[1] && m[0] == len(text) {
 			continue // an empty match at an end parts nothing
 		}
@@ -162,9 +163,18 @@ func evalRegexSplit(c *Context, a []value.Value) value.Value {
 			}
 		}
 		from = m[1]
+		if limit >= 0 && len(out) >= limit {
+			break
+		}
+		if len(out)-charged >= itemsPerCharge {
+			if !c.items(len(out) - charged) {
+				return value.Null()
+			}
+			charged = len(out)
+		}
 	}
 	out = append(out, value.String(text[from:]))
-	if !c.items(len(out)) {
+	if found.failed || !c.items(len(out)-charged) {
 		return value.Null()
 	}
 	if limit >= 0 {
@@ -182,23 +192,29 @@ func evalRegexReplace(c *Context, a []value.Value) value.Value {
 	groups := re.NumSubexp()
 	var out []byte
 	from, asked := 0, len(text)
-	for at := re.FindAllStringSubmatchIndex(text, -1); len(at) > 0; at = at[1:] {
-		m := at[0]
+	found := newMatcher(re, text, -1)
+	for m := found.next(c); m != nil; m = found.next(c) {
 		out = append(out, text[from:m[0]]...)
-		out = expand(out, replacement, text, m, groups)
-		from = m[1]
-		if len(out) > asked {
-			asked = 2 * len(out)
+		expanded, omitted := expand(out, replacement, text, m, groups, asked)
+		if size := len(expanded) + omitted; size > asked {
+			asked = 2 * size
 			if !c.grow(asked) {
 				return value.Null()
 			}
 		}
+		if omitted > 0 {
+			expanded, _ = expand(expanded[:len(out)], replacement, text, m, groups, asked)
+		}
+		out, from = expanded, m[1]
+	}
+	if found.failed {
+		return value.Null()
 	}
 	return value.String(string(append(out, text[from:]...)))
 }
 
-// expand appends the replacement for one match.
-func expand(out []byte, replacement, text string, match []int, groups int) []byte {
+// expand appends the replacement for one match. It omits groups that would make out longer than limit, and counts their bytes.
+func expand(out []byte, replacement, text string, match []int, groups, limit int) (expanded []byte, omitted int) {
 	for i := 0; i < len(replacement); i++ {
 		switch next := i + 1; {
 		case replacement[i] == '\\' && next < len(replacement):
@@ -207,14 +223,18 @@ func expand(out []byte, replacement, text string, match []int, groups int) []byt
 		case replacement[i] == '$' && next < len(replacement) && replacement[next]-'0' <= 9:
 			group, length := groupNumber(replacement[next:], groups)
 			if group >= 0 && match[2*group] >= 0 {
-				out = append(out, text[match[2*group]:match[2*group+1]]...)
+				if part := text[match[2*group]:match[2*group+1]]; len(out)+len(part) <= limit {
+					out = append(out, part...)
+				} else {
+					omitted += len(part)
+				}
 			}
 			i += length
 		default:
 			out = append(out, replacement[i])
 		}
 	}
-	return out
+	return out, omitted
 }
 
 // groupNumber reads as many digits as still name a group; -1 when not even the first does, which stands for nothing.

@@ -209,6 +209,9 @@ func evalRepeat(c *Context, a []value.Value) value.Value {
 // longestText bounds texts that are made of little.
 const longestText = 256 << 20
 
+// itemsPerCharge is how many elements an array of unknown length gains between checks of the memory limit.
+const itemsPerCharge = 1024
+
 func evalSplit(c *Context, a []value.Value) value.Value {
 	text := ToString(a[0])
 	limit := int64(-1)
@@ -228,6 +231,7 @@ func evalSplit(c *Context, a []value.Value) value.Value {
 		return characters(c, text, limit)
 	}
 	var out []value.Value
+	charged := 0
 	s := searcher{patterns: separators}
 	for limit < 0 || int64(len(out)) < limit {
 		at, which := s.next(c, text)
@@ -237,8 +241,14 @@ func evalSplit(c *Context, a []value.Value) value.Value {
 		}
 		out = append(out, value.String(text[:at]))
 		text = text[at+len(separators[which]):]
+		if len(out)-charged >= itemsPerCharge {
+			if !c.items(len(out) - charged) {
+				return value.Null()
+			}
+			charged = len(out)
+		}
 	}
-	if !c.items(len(out)) {
+	if !c.items(len(out) - charged) {
 		return value.Null()
 	}
 	return value.OwnItems(out)
@@ -387,8 +397,9 @@ func substitutions(a []value.Value) (search, replace []string, limitAt int) {
 		}
 		return search, replace, 3
 	}
+	shared := ToString(a[2])
 	for i := range replace {
-		replace[i] = ToString(a[2])
+		replace[i] = shared
 	}
 	return search, replace, 3
 }
