@@ -150,6 +150,21 @@ func orientedPolygons(rings []ring) []*s2.Polygon {
 	return []*s2.Polygon{s2.PolygonFromOrientedLoops(loops)}
 }
 
+// reindex rebuilds the polygons from new loops. S2 leaves the edge index of a loop empty if the loop is inverted after a
+// query, which both orientedPolygons and S2's PolygonFromOrientedLoops do. Comparisons of polygons then miss that loop.
+//
+// It runs after the shape is validated and has its centroid: both decide stored index entries, which must not change.
+func (s *Shape) reindex() {
+	for i, p := range s.polygons {
+		loops := make([]*s2.Loop, p.NumLoops())
+		for j, loop := range p.Loops() {
+			loops[j] = s2.LoopFromPoints(loop.Vertices())
+		}
+		s.polygons[i] = s2.PolygonFromLoops(loops)
+	}
+	s.near = newStrip(s.polygons)
+}
+
 // hemispheres returns the whole globe as two polygons, because a polygon without edges does not support queries about
 // cells.
 func hemispheres() []*s2.Polygon {

@@ -131,6 +131,9 @@ func geometry(v value.Value) (*Shape, error) {
 		return nil, err
 	}
 	s.ready()
+	if r.flat {
+		s.reindex()
+	}
 	return s, nil
 }
 
@@ -147,7 +150,10 @@ func each(v value.Value, where string, read func(v value.Value, where string) er
 }
 
 // reader counts the points that it may still read.
-type reader struct{ left int }
+type reader struct {
+	left int
+	flat bool // a polygon came from orientedPolygons
+}
 
 func (r *reader) positions(v value.Value, where string, atLeast int) ([]s2.Point, error) {
 	places, err := r.places(v, where, atLeast)

@@ -56,6 +56,7 @@ func (r *reader) polygon(s *Shape, v value.Value, where string) error {
 		return err
 	}
 	if flat {
+		r.flat = true
 		s.polygons = append(s.polygons, orientedPolygons(rings)...)
 		return nil
 	}
