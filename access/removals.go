@@ -45,3 +45,13 @@ func (r *records) commitExisting(ctx context.Context, writes []fabric.Write) err
 	}
 	return nil
 }
+
+// keyRemovals returns the writes that remove the API keys and access tokens of a user.
+func (r *records) keyRemovals(tenant, user string) (writes []fabric.Write, err error) {
+	err = r.scan(keysCollection, tenant, func(doc value.Value) {
+		if text(doc, "user") == user {
+			writes = append(writes, removal(keysCollection, tenant+":"+text(doc, "keyid")))
+		}
+	})
+	return writes, err
+}

@@ -226,12 +226,21 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 	}
 	a.naming.Lock()
 	defer a.naming.Unlock()
+	// A key that was created during the removal of an earlier user of this name would work for the new one.
+	// The scan precedes the check of the name, so that it finds no key of a user that arrives from another location meanwhile.
+	leftovers, err := a.keyRemovals(u.Tenant, u.Name)
+	if err != nil {
+		return err
+	}
 	old, err := a.findUser(u.Tenant, u.Name)
 	if err == nil && old != nil {
 		err = fmt.Errorf("%w: %s", ErrUserExists, u.Name)
 	}
 	if err == nil {
 		err = a.freeEmail(u.Email, u.Tenant, u.Name)
+	}
+	if err == nil && len(leftovers) > 0 {
+		err = a.commitRemovals(ctx, leftovers)
 	}
 	if err != nil {
 		return err
@@ -297,19 +306,12 @@ func (a *Access) DropUser(ctx context.Context, tenant, name string) error {
 	if name == RootUser {
 		return fmt.Errorf("%w: the user root cannot be removed", ErrBadArgument)
 	}
-	keys, err := a.Keys(tenant)
+	keys, err := a.keyRemovals(tenant, name)
 	if err != nil {
 		return err
 	}
 	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, usersCollection, tenant+":"+name, value.Null())}
-	for _, k := range keys {
-		if k.User == name {
-			w := fabric.NewWrite(fabric.Remove, keysCollection, tenant+":"+k.ID, value.Null())
-			w.IgnoreAbsent = true
-			writes = append(writes, w)
-		}
-	}
-	err = a.commitRemovals(ctx, writes)
+	err = a.commitRemovals(ctx, append(writes, keys...))
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrUserNotFound, name)
 	}
