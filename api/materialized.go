@@ -65,8 +65,7 @@ func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) 
 	if _, exists := c.Fabric.Collection(r.Name); exists {
 		return CollectionInfo{}, Fail(CollectionExists, "%s", quote(r.Name))
 	}
-	defined := matview.Definitions(c.Fabric)
-	if len(defined) >= maxMaterialized {
+	if len(matview.Definitions(c.Fabric)) >= maxMaterialized {
 		return CollectionInfo{}, Fail(ResourceLimit, "a fabric has at most %d materialized queries: drop one first", maxMaterialized)
 	}
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
