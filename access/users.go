@@ -224,13 +224,19 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 	if err != nil {
 		return err
 	}
-	a.naming.Lock()
-	defer a.naming.Unlock()
 	// A key that was created during the removal of an earlier user of this name would work for the new one.
-	// The scan precedes the check of the name, so that it finds no key of a user that arrives from another location meanwhile.
 	leftovers, err := a.keyRemovals(u.Tenant, u.Name)
 	if err != nil {
 		return err
+	}
+	a.naming.Lock()
+	defer a.naming.Unlock()
+	// All tenants share the lock, so only this rare case scans under it: the id of a key may have been reused since.
+	// The scan precedes the check of the name, so that it finds no key of a user that arrives from another location meanwhile.
+	if len(leftovers) > 0 {
+		if leftovers, err = a.keyRemovals(u.Tenant, u.Name); err != nil {
+			return err
+		}
 	}
 	old, err := a.findUser(u.Tenant, u.Name)
 	if err == nil && old != nil {
