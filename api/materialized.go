@@ -62,7 +62,7 @@ func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) 
 		return CollectionInfo{}, AsError(err)
 	}
 	defer unlock()
-	if _, exists := c.Fabric.Collection(r.Name); exists {
+	if _, exists := c.Fabric.Collection(r.Name); exists || matview.Definitions(c.Fabric)[r.Name].Query != "" { // the collection comes later
 		return CollectionInfo{}, Fail(CollectionExists, "%s", quote(r.Name))
 	}
 	if len(matview.Definitions(c.Fabric)) >= maxMaterialized {

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// DeployLocks serializes the requests that change one pipeline, function or materialized query at a location. Such a request reads
-// the definition and then commits in several steps, which must not interleave with those of another. The zero value is ready.
+// DeployLocks serializes the requests that change one pipeline or function, or create one materialized query, at a location. Each
+// reads the definition and then commits in several steps, which must not interleave with those of another. The zero value is ready.
 type DeployLocks struct {
 	held sync.Map // from deployLockKey to a channel that is closed on unlock
 }
