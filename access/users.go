@@ -232,7 +232,7 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 	a.naming.Lock()
 	defer a.naming.Unlock()
 	// All tenants share the lock, so only this rare case scans under it: the id of a key may have been reused since.
-	// The scan precedes the check of the name, so that it finds no key of a user that arrives from another location meanwhile.
+	// createUser scans before it calls findUser. In the other order it could delete the keys of a user that replication adds in between.
 	if len(leftovers) > 0 {
 		if leftovers, err = a.keyRemovals(u.Tenant, u.Name); err != nil {
 			return err
