@@ -1,6 +1,8 @@
 -- Prepared queries for one document each, by POST; the field is the first argument behind --, _key or name.
 local field, documents
-local n = 0
+-- The text of a request up to its key, by the key's length. wrk shares the cores with the server, so it formats the headers only once.
+local prefixes = {}
+local suffix = '"}}'
 
 function init(args)
 	field, documents = args[1], tonumber(args[2])
@@ -10,9 +12,13 @@ function init(args)
 end
 
 function request()
-	n = math.random(0, documents - 1)
+	local n = math.random(0, documents - 1)
 	local key = field == "_key" and "k" .. n or string.format("Place %09d", n)
-	return wrk.format(nil, nil, nil, '{"query":"FOR d IN places FILTER d.' .. field .. ' == @k RETURN d","bindVars":{"k":"' .. key .. '"}}')
+	if not prefixes[#key] then
+		local whole = wrk.format(nil, nil, nil, '{"query":"FOR d IN places FILTER d.' .. field .. ' == @k RETURN d","bindVars":{"k":"' .. key .. suffix)
+		prefixes[#key] = whole:sub(1, #whole - #key - #suffix)
+	end
+	return prefixes[#key] .. key .. suffix
 end
 
 function done(summary, latency)
