@@ -125,6 +125,7 @@ const publishMethod = "publish"
 type regionalMessage struct {
 	Stream, Key         string
 	Properties, Payload []byte
+	EventTime, Due      int64
 	JSON, Retain        bool
 	Tag                 MessageTag
 }
@@ -149,7 +150,7 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 		if err = cmp.Or(m.CheckTopic(c), err, p.Admit(name)); err != nil {
 			return nil, err
 		}
-		messages[i] = regionalMessage{m.Stream, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.JSON, m.Retain, m.Tag}
+		messages[i] = regionalMessage{m.Stream, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.EventTime, m.Due, m.JSON, m.Retain, m.Tag}
 	}
 	var body bytes.Buffer
 	if err := gob.NewEncoder(&body).Encode(messages); err != nil {
@@ -176,7 +177,7 @@ func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte,
 	}
 	list, messages := make([]Publication, len(sent)), make([]StreamMessage, len(sent))
 	for i, m := range sent {
-		messages[i] = StreamMessage{Key: m.Key, Payload: m.Payload, JSON: m.JSON, Tag: m.Tag}
+		messages[i] = StreamMessage{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Payload: m.Payload, JSON: m.JSON, Tag: m.Tag}
 		if messages[i].Properties, err = value.Parse(m.Properties, value.DefaultLimits); err != nil {
 			return nil, AsError(err)
 		}

@@ -32,8 +32,7 @@ func (s Streams) MayRead(c *Call, name string) error {
 	return err
 }
 
-// Read begins to read at a position in a stream; stream.Seek lists the accepted
-// forms.
+// Read begins to read at a position in a stream; stream.Seek lists the accepted forms.
 func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamReader, error) {
 	v, coll, err := streamFor(c, name, policy.Read)
 	if err != nil {
@@ -56,32 +55,32 @@ func (r *StreamReader) Position() string { return r.position }
 // Next waits for a message.
 func (r *StreamReader) Next(ctx context.Context) (out StreamMessage, err error) {
 	m, err := r.reader.Next(ctx)
-	r.show(m, &out)
+	r.advance(m, &out)
 	return out, err
 }
 
-// Ready returns the next message if there is one.
-func (r *StreamReader) Ready() (out StreamMessage, ok bool, err error) {
+// TryNext returns the next message if there is one.
+func (r *StreamReader) TryNext() (out StreamMessage, ok bool, err error) {
 	m, err := r.reader.TryNext()
-	r.show(m, &out)
+	r.advance(m, &out)
 	return out, m != nil, err
 }
 
-// show converts a message and advances the position. If it were inlined, its copy would take stack space in each waiting reader.
+// advance converts a message and moves the position past it. If it were inlined, its copy would take stack space in each waiting reader.
 //
 //go:noinline
-func (r *StreamReader) show(m *delivery.Message, out *StreamMessage) {
+func (r *StreamReader) advance(m *delivery.Message, out *StreamMessage) {
 	if m != nil {
 		*out = toStreamMessage(m)
 		r.position = out.ID
 	}
 }
 
-// Page returns up to limit messages. If there is none, it waits for one, and returns none after wait.
+// Page returns up to limit messages, and stops once their payloads reach l.CallBytes. If none is available, it blocks for at most wait.
 func (r *StreamReader) Page(ctx context.Context, l *StreamLimits, limit int, wait time.Duration) ([]StreamMessage, error) {
 	var out []StreamMessage
 	for bytes := 0; len(out) < limit && bytes < l.CallBytes; {
-		m, ok, err := r.Ready()
+		m, ok, err := r.TryNext()
 		if err == nil && !ok && len(out) == 0 && wait > 0 {
 			waitCtx, cancel := context.WithTimeout(ctx, wait)
 			m, err = r.Next(waitCtx)

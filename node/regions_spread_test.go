@@ -135,14 +135,16 @@ func (s *spreadSession) producerSocket() {
 	s.must(err)
 	defer func() { _ = conn.CloseNow() }()
 	for _, name := range []string{"us", "mars", "eu"} {
-		s.must(conn.Write(within(s.t), websocket.MessageText, []byte(`{"payload":"MQ==","key":"`+name+`:socket"}`)))
+		s.must(conn.Write(within(s.t), websocket.MessageText, []byte(`{"payload":"MQ==","eventTime":1700000000001,"due":1700000000002,"key":"`+name+`:socket"}`)))
 	}
 	for _, want := range []string{"messageId", "region-not-found", "messageId"} {
 		if _, answer, err := conn.Read(within(s.t)); !strings.Contains(string(answer), want) {
 			s.t.Errorf("the producer gets %s, %v; want %s", answer, err, want)
 		}
 	}
-	s.expect(`nyc GET /streams/clicks/messages?after=earliest`, 200, "us:socket", region.Header, "us")
+	for _, want := range []string{"us:socket", `"eventTime":1700000000001`, `"due":1700000000002`} {
+		s.expect(`nyc GET /streams/clicks/messages?after=earliest`, 200, want, region.Header, "us")
+	}
 }
 
 // regionDevice is a client of MQTT 5 with a persistent session.

@@ -261,7 +261,7 @@ func TestAbsentSessionsHoldTheirMessages(t *testing.T) {
 		<-time.After(90 * time.Minute)
 		reader, err := streams.Read(t.Context(), b.call(rootKey), "short", api.FromEarliest)
 		must(t, err)
-		if m, _, err := reader.Ready(); err != nil || string(m.Payload) != "missed" {
+		if m, _, err := reader.TryNext(); err != nil || string(m.Payload) != "missed" {
 			t.Errorf("the oldest message is %q (%v)", m.Payload, err)
 		}
 		b.greet(h, "CONNACK 00 present").expect("short/a=missed q1")

@@ -240,7 +240,7 @@ func TestPatternsDoNotOpenDerivedStreams(t *testing.T) {
 		}
 		dead, err := streams.Read(t.Context(), b.call(rootKey), "dead", api.FromEarliest)
 		must(t, err)
-		if m, found, _ := dead.Ready(); found {
+		if m, found, _ := dead.TryNext(); found {
 			t.Errorf("the device has published %+v as a dead letter", m)
 		}
 	})
