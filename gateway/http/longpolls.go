@@ -24,6 +24,8 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	ctx, cancel := context.WithTimeout(q.hr.Context(), wait+timeout)
 	defer cancel()
 	defer context.AfterFunc(q.server.streams, cancel)()
+	// The session token must cover what arrives during the poll, or a later read elsewhere could miss it.
+	defer func() { q.call.Observe(q.call.Fabric.Seen()) }()
 	if wait == 0 {
 		return verb(ctx, 0)
 	}

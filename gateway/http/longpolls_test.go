@@ -61,6 +61,25 @@ func TestLongPollsEndWithAccess(t *testing.T) {
 	}
 }
 
+func TestSessionOfALongPollCoversItsMessages(t *testing.T) {
+	t.Parallel()
+	for _, poll := range [][2]string{{"GET", "/messages?wait=60"}, {"POST", "/subscriptions/s/pull?wait=60"}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.good(202, "POST", ordersStream, "")
+			w.good(200, "PUT", ordersStream+"/subscriptions/s", `{"scope":"local"}`)
+			answers := make(chan answer, 1)
+			go func() { answers <- w.call(poll[0], ordersStream+poll[1], "") }()
+			time.Sleep(time.Second) // virtual time
+			want := w.call("POST", ordersStream+"/publish", `"late"`).header.Get("Selvedge-Session")
+			a := <-answers
+			if got := a.header.Get("Selvedge-Session"); got == "" || got != want || !strings.Contains(a.body, "late") {
+				t.Errorf("%s: session %q with %s, want the publisher's %q", poll[1], got, a.body, want)
+			}
+		})
+	}
+}
+
 // A request that waits for other locations is refused when its ticket has expired by the end of the wait.
 func TestWaitsEndWithTickets(t *testing.T) {
 	t.Parallel()
