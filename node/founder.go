@@ -166,9 +166,9 @@ func (c *founderCheck) start() error {
 	n.go_(func(ctx context.Context) {
 		select {
 		case <-ctx.Done():
-		case id.KnownTo = <-c.contacts:
-			c.fence(id.KnownTo)
-			if err := n.registry.setIdentity(id); err != nil {
+		case peer := <-c.contacts:
+			c.fence(peer)
+			if err := n.registry.updateIdentity(func(id *identityRecord) { id.KnownTo = peer }); err != nil {
 				n.log.Error("the refusal of writes was not stored, and ends with a restart", "error", err)
 			}
 		}

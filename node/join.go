@@ -141,12 +141,7 @@ func (n *Node) createPlanet(ctx context.Context) error {
 
 // remember writes the planet's tenant down.
 func (n *Node) remember(tenant string) error {
-	id, _, err := n.registry.identity()
-	if err != nil {
-		return err
-	}
-	id.Tenant = tenant
-	return n.registry.setIdentity(id)
+	return n.registry.updateIdentity(func(id *identityRecord) { id.Tenant = tenant })
 }
 
 // createFabric makes a registered fabric with this location as its first member.

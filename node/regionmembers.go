@@ -40,7 +40,7 @@ func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 
 // followParent takes this location off the list of a region if a concurrent change has taken it off the parent's. It stays while no other
 // location can hold the region. The result is false if the caller should try again.
-func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (settled bool) {
+func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (done bool) {
 	here := d.node.cfg.Location.Name
 	if !l.IsRegion() || !l.Locations[here] {
 		return true
@@ -107,12 +107,7 @@ func (c comparison) preventDowngrade() (done bool) {
 		if _, err := n.find(l.Tenant, refOf(l.Tenant, l.Name).Fabric); err != nil {
 			continue
 		}
-		id, _, err := n.registry.identity()
-		if err == nil && !id.Regions {
-			id.Regions = true
-			err = n.registry.setIdentity(id)
-		}
-		return err == nil
+		return n.registry.updateIdentity(func(id *identityRecord) { id.Regions = true }) == nil
 	}
 	return true
 }

@@ -64,9 +64,10 @@ const regionsMark = " (has regions: use a newer Selvedge)"
 type registry struct {
 	db        kv.DB
 	numbering *sync.Mutex // held while a number is given
+	updating  *sync.Mutex // held during updateIdentity
 }
 
-func newRegistry(db kv.DB) registry { return registry{db, &sync.Mutex{}} }
+func newRegistry(db kv.DB) registry { return registry{db, &sync.Mutex{}, &sync.Mutex{}} }
 
 var (
 	identityKey  = []byte("nl")
@@ -118,6 +119,21 @@ func (r registry) setIdentity(i identityRecord) error {
 		i.Location += regionsMark
 	}
 	return r.put(identityKey, i)
+}
+
+// updateIdentity changes the identity record without losing a concurrent update. It writes only if the record has changed.
+func (r registry) updateIdentity(change func(*identityRecord)) error {
+	r.updating.Lock()
+	defer r.updating.Unlock()
+	stored, _, err := r.identity()
+	if err != nil {
+		return err
+	}
+	updated := stored
+	if change(&updated); updated == stored {
+		return nil
+	}
+	return r.setIdentity(updated)
 }
 
 // fabric returns one registration.

@@ -145,6 +145,5 @@ func (d *Dev) moveKey(first *Node) error {
 	if id.Key == "" {
 		return nil
 	}
-	id.Key = ""
-	return first.registry.setIdentity(id)
+	return first.registry.updateIdentity(func(id *identityRecord) { id.Key = "" })
 }
