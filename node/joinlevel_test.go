@@ -85,6 +85,8 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"a local stream", storeCollection(fabric.CollectionSpec{Local: true, Stream: &fabric.StreamSpec{}}, nil), 0},
 		{"a plain function", storeFunction(function.Function{}), 0},
 		{"strong documents", storeCollection(fabric.CollectionSpec{Extra: map[string]string{schema.ExtraPromises: strong.Text()}}, nil), feature.Promises},
+		{"a large pattern", storeCollection(fabric.CollectionSpec{Extra: map[string]string{schema.ExtraSchema: `{"level":"strict","rule":{"pattern":"\\pL{50}"}}`}}, nil), feature.LargeClasses},
+		{"a pipeline in language 2", storePipeline("@App:language('2') CREATE STREAM s (k STRING); INSERT INTO o SELECT k FROM s;"), feature.Cells},
 		{"a bounded counter", storeCollection(fabric.CollectionSpec{}, map[string]value.Value{"n": bounded}), feature.Promises},
 		{"a stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{}}, nil), feature.Strippable},
 		{"a compacted stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{Compact: 1}}, nil), feature.Strippable},
@@ -130,6 +132,11 @@ func TestJoinNeedsTheLevelOfRoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRefusal(t, "a role with topics", askToJoin(t, fra.LetIn("demo", "_system"), feature.Topics-1), feature.Topics)
+	memberships := value.Lazy(`{"memberships":{"teams":{"collection":"members","where":{"user":"@user"},"select":"team"}}}`)
+	if err := fra.Access().SetRole(within(t), "demo", "_system", access.Role{Name: "vehicle", Rules: memberships}); err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal(t, "a role with memberships", askToJoin(t, fra.LetIn("demo", "_system"), feature.Applications-1), feature.Applications)
 	if err := fra.Access().DropRole(within(t), "demo", "_system", "vehicle"); err != nil {
 		t.Fatal(err)
 	}
