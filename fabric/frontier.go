@@ -9,9 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Frontier shortens a session's vector to those entries applied here on which no other entry depends. Entries are applied in
-// causal order, so a location that has these has everything that is here. The result may include entries that the session has not seen.
-// A vector that this location does not cover is returned unchanged.
+// Frontier returns a compact substitute for a session's vector: the durable entries here that are not stable and on which no other entry depends.
+// Entries are applied in causal order, so a location that has these has everything that is here.
+// The result may include entries that the session has not seen. A vector that this location does not cover is returned unchanged.
 func (c *Core) Frontier(seen clock.Vector) clock.Vector {
 	d := c.durable.Load()
 	if !withClosed(d.vector, d.members, true).Dominates(seen) {

@@ -2,26 +2,26 @@ package replication
 
 // Intervals of beats, in milliseconds.
 const (
-	beatSteady             = 100   // silence on a busy link before a beat
-	beatBehind             = 250   // between beats on a link that carries entries continuously
-	steadyWindow           = 1000  // window for steadyBatches, and how long a link then counts as busy
+	busySilence            = 100   // silence on a busy link before a beat
+	busyMaxInterval        = 250   // between beats on a link that carries entries continuously
+	busyWindow             = 1000  // window for busyBatches, and how long a link then counts as busy
 	beatQuiescent          = 2000  // between beats in a quiescent fabric; beatIdle applies otherwise
 	fullVectorInterval     = 10000 // between full vectors
 	evictionVectorInterval = 1000  // between full vectors during evictions, which need to know what each member has
 )
 
-// steadyBatches is the number of batches that make a link busy. With fewer, beats would be
+// busyBatches is the number of batches that make a link busy. With fewer, beats would be
 // most of its traffic.
-const steadyBatches = 5
+const busyBatches = 5
 
-// beats is the state of the beats to one neighbour. Beats replace heartbeats in a fabric with planned links, where each member
-// links to only a few neighbours. They carry claims, the members' summaries of their progress (claims.go).
+// beats is the state of the beats to one neighbour. A Beat is the compact heartbeat of a fabric with planned links, where each member
+// links to only a few neighbours. It carries claims, the members' summaries of their progress (claims.go).
 type beats struct {
-	within       int64 // milliseconds within which the peer promised its next beat
-	promised     int64 // milliseconds within which this location promised the peer its next beat
+	peerInterval int64 // milliseconds within which the peer promised its next beat
+	ownInterval  int64 // milliseconds within which this location promised the peer its next beat
 	sentAt       int64 // when entries were last sent
-	batches      int   // batches sent since countAt
-	countAt      int64
+	batches      int   // batches sent since windowStart
+	windowStart  int64
 	busyUntil    int64
 	fullVectorAt int64 // when the full vector was last sent
 	urgent       bool  // claims must be forwarded immediately
@@ -35,25 +35,25 @@ func nextBeat(m *Machine, p *peer) int64 {
 	case b.urgent, b.confirm:
 		return p.beatAt + beatEager
 	case m.now.Mono < b.busyUntil:
-		return min(max(p.beatAt, b.sentAt)+beatSteady, p.beatAt+beatBehind)
+		return min(max(p.beatAt, b.sentAt)+busySilence, p.beatAt+busyMaxInterval)
 	}
-	return p.beatAt + min(b.promised, idleBeatInterval(m))
+	return p.beatAt + min(b.ownInterval, idleBeatInterval(m))
 }
 
 // recordBatchSent counts a batch to a peer, and marks the link busy if batches are frequent.
 func recordBatchSent(m *Machine, p *peer) {
 	b, now := &p.beats, m.now.Mono
-	if now-b.countAt >= steadyWindow {
-		b.batches, b.countAt = 0, now
+	if now-b.windowStart >= busyWindow {
+		b.batches, b.windowStart = 0, now
 	}
 	b.sentAt = now
-	if b.batches++; b.batches < steadyBatches || m.cfg.OneProcess {
+	if b.batches++; b.batches < busyBatches || m.cfg.OneProcess {
 		return
 	}
 	if now >= b.busyUntil {
 		m.beatsAt = 0 // recompute when beats are due
 	}
-	b.batches, b.countAt, b.busyUntil = 0, now, now+steadyWindow
+	b.batches, b.windowStart, b.busyUntil = 0, now, now+busyWindow
 }
 
 // idleBeatInterval returns the time between beats on a link that is not busy.
@@ -76,12 +76,12 @@ func sendBeat(m *Machine, p *peer) {
 	}
 	changed := p.beatVer != m.assess.version
 	fullVector := p.eager.answer || changed && (m.now.Mono < p.eager.until || m.now.Mono-b.fullVectorAt >= vectorInterval)
-	b.promised = idleBeatInterval(m)
+	b.ownInterval = idleBeatInterval(m)
 	if m.now.Mono < b.busyUntil {
-		b.promised = beatSteady
+		b.ownInterval = busySilence
 	}
 	msg := Beat{
-		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(), Within: uint32(b.promised), Follows: p.out.version,
+		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(), Within: uint32(b.ownInterval), Follows: p.out.version,
 		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p),
 	}
 	if p.heard.mono >= 0 {
@@ -126,7 +126,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	}
 	b.Echo -= m.cfg.monoOffset()
 	p.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
-	p.beats.within, p.follows.confirmed = max(int64(b.Within), beatSteady), b.Follows
+	p.beats.peerInterval, p.follows.confirmed = max(int64(b.Within), busySilence), b.Follows
 	m.routes.followsPending = m.routes.followsPending || p.follows.confirmed != p.follows.version && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)
 	m.routes.heardAgain = m.routes.heardAgain || !p.follows.alive && mayFeed(p)

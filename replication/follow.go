@@ -162,7 +162,7 @@ func refreshLiveness(m *Machine) (changed bool) {
 	previous := m.routes.alive
 	current := previous[:0]
 	for _, p := range m.peers {
-		p.follows.alive = mayFeed(p) && m.now.Mono-p.lastAt < patient(m, maxMissedBeats*p.beats.within)
+		p.follows.alive = mayFeed(p) && m.now.Mono-p.lastAt < patient(m, maxMissedBeats*p.beats.peerInterval)
 		if n := (neighbour{p.origin, p}); p.follows.alive {
 			changed = changed || len(current) == len(previous) || previous[len(current)] != n
 			current = append(current, n)

@@ -73,7 +73,7 @@ func (p *peer) open(now int64) {
 	p.deaf, p.idle, p.hellos.ignored = unheardMembers{}, suspension{}, 0
 	p.heard.mono, p.hellos.at, p.opened, p.deafAt = -1, now, now, now-beatIdle
 	p.in, p.passed, p.eager = incoming{session: p.in.session + 1}, nil, eagerState{asking: true}
-	p.lastAt, p.follows.confirmed, p.follows.at, p.beats = now, 0, 0, beats{within: beatIdle, promised: beatIdle}
+	p.lastAt, p.follows.confirmed, p.follows.at, p.beats = now, 0, 0, beats{peerInterval: beatIdle, ownInterval: beatIdle}
 }
 
 // helloTick is the time, in milliseconds, in which the count of hellos grows by one though none is sent. A location that

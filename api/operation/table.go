@@ -49,10 +49,10 @@ var groups = []group{
 		{ID: "createTicket", Right: Authenticated, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "getUserRoles", Right: Admin, Scope: OfOwn},
 		{ID: "setUserRoles", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
-		{ID: "freeUser", Right: Root, Scope: OfTenant, WritesSystem: true, Audit: AuditAlways},
+		{ID: "freeUser", Right: Root, Scope: OfTenant, WritesSystem: true, Audit: AuditAlways}, // makes the user unrestricted
 		{ID: "getKeyRoles", Right: Admin, Scope: OfOwn},
 		{ID: "setKeyRoles", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
-		{ID: "freeKey", Right: Root, Scope: OfTenant, WritesSystem: true, Audit: AuditAlways},
+		{ID: "freeKey", Right: Root, Scope: OfTenant, WritesSystem: true, Audit: AuditAlways}, // makes the key unrestricted
 	}},
 	// Permissions
 	{noFabric, []Spec{
@@ -147,7 +147,7 @@ var groups = []group{
 		{ID: "replaceDocument", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
 		{ID: "updateDocument", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
 		{ID: "removeDocument", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
-		{ID: "refuseKey", Right: Authenticated, Scope: OfCollection, Partial: true, Transaction: TxJoined},
+		{ID: "refuseKey", Right: Authenticated, Scope: OfCollection, Partial: true, Transaction: TxJoined}, // rejects a key with a slash
 		{ID: "getSeal", Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "sealField", Right: Write, Scope: OfCollection, Class: Writes},
 		{ID: "listEdges", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
@@ -158,7 +158,7 @@ var groups = []group{
 		{ID: "restoreLost", Right: Write, Scope: OfCollection, Class: Writes},
 		{ID: "getHome", Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "moveHome", Right: Write, Scope: OfCollection, Class: Writes},
-		{ID: "getRights", Right: Read, Scope: OfCollection, Class: Reads},
+		{ID: "getRights", Right: Read, Scope: OfCollection, Class: Reads}, // the escrow shares of bounded counters
 		{ID: "listConflicts", Right: Read, Scope: OfContent, Class: Reads},
 		{ID: "followChanges", Right: Read, Scope: OfContent, Class: Streams, FeedTicket: TicketOfCollection},
 		{ID: "followChangesBySocket", Right: Read, Scope: OfContent, Class: Streams, FeedTicket: TicketOfCollection},
@@ -322,7 +322,7 @@ var groups = []group{
 		{ID: "replaceEdge", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
 		{ID: "removeEdge", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
 	}},
-	// Several at once
+	// Batches and asynchronous jobs
 	{noFabric, []Spec{
 		{ID: "runBatch", Right: Authenticated, Scope: OfContent, Class: Queries, Partial: true, Unmetered: true, Transaction: TxIgnored},
 		{ID: "listDoneJobs", Right: Authenticated, Scope: OfOwn, Unmetered: true},
@@ -339,7 +339,7 @@ var groups = []group{
 		{ID: "listStreams", Right: Read, Scope: OfContent, Partial: true},
 		{ID: "createStream", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "getStream", Right: Read, Scope: OfCollection},
-		{ID: "keepStream", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
+		{ID: "keepStream", Right: Admin, Scope: OfCollection, Audit: AuditAlways}, // sets retention and compaction
 		{ID: "dropStream", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "publishMessage", Right: Write, Scope: OfCollection, Class: Writes, Publishes: true, Transaction: TxJoined},
 		{ID: "publishMessages", Right: Write, Scope: OfCollection, Class: Writes, Publishes: true, Transaction: TxJoined},
@@ -410,7 +410,7 @@ var groups = []group{
 	}},
 	// Others
 	{noFabric, []Spec{
-		{ID: "useLaterParts", Right: Authenticated, Scope: OfPlanet, Transaction: TxIgnored},
+		{ID: "useLaterParts", Right: Authenticated, Scope: OfPlanet, Transaction: TxIgnored}, // unimplemented routes
 		{ID: "createStreamPassword", Right: Authenticated, Scope: OfPlanet, Transaction: TxIgnored},
 		{ID: "showPage", Right: Public, Scope: OfPlanet},
 		{ID: "visitSite", Right: Public, Scope: OfPlanet, Class: Reads, Audit: AuditNever},

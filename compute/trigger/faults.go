@@ -13,7 +13,7 @@ import (
 
 // FaultOwner describes a function to package faults. A retried event has the trigger that it had at first.
 func FaultOwner(env compute.Env, fn *function.Function) faults.Owner {
-	triggers := slices.DeleteFunc(triggersOf(env, fn), func(t *trigger) bool { return t.kind == ofRequests })
+	triggers := slices.DeleteFunc(triggersOf(env, fn), func(t *trigger) bool { return t.kind == kindRequests })
 	find := func(name string) int {
 		return slices.IndexFunc(triggers, func(t *trigger) bool { return t.consumer.Stream == name })
 	}

@@ -85,14 +85,14 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		tasks = append(tasks, compute.Task{Name: t.function + name, Version: t.subscription(), Run: run})
 	}
 	switch t.kind {
-	case ofStream:
+	case kindStream:
 		if add("", t.consume); t.consumer.Stream == t.function+ScheduleSuffix {
 			add("/schedule", t.every(schedulePollInterval, t.fireSchedule))
 		}
-	case ofTimers:
+	case kindTimers:
 		add("/timers", t.consume)
 		add("/timers/clock", t.every(timerPollInterval, t.fireTimers))
-	case ofRequests:
+	case kindRequests:
 		sender := r.sender(t)
 		for i := range senders {
 			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, _ func()) error { return sender.Run(ctx) })
@@ -157,7 +157,7 @@ func recordSources(ctx context.Context, f *fabric.Fabric, triggers []*trigger) (
 		return compute.ErrRestart
 	}
 	for _, t := range triggers {
-		if t.kind != ofStream {
+		if t.kind != kindStream {
 			err = errors.Join(err, stream.AddSources(ctx, f, t.consumer.Stream, Sources(t.function)...))
 		}
 		err = errors.Join(err, stream.AddSources(ctx, f, t.consumer.DeadLetters, t.consumer.Stream))

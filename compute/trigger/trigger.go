@@ -52,9 +52,9 @@ func Subscription(name string, since int64) string {
 type kind string
 
 const (
-	ofStream   kind = "stream" // the declared stream, or that of the schedule
-	ofTimers   kind = "timers"
-	ofRequests kind = "requests"
+	kindStream   kind = "stream" // the declared stream, or that of the schedule
+	kindTimers   kind = "timers"
+	kindRequests kind = "requests"
 )
 
 // trigger connects a function with one stream.
@@ -75,13 +75,13 @@ func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
 	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
 	hasTimers := exists(function.Timers) && exists(timers) // without the collection, a stream of that name belongs to a user
 	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) && scope.Reads(env.Fabric, fn.Stream) {
-		add(ofStream, fn.Stream, fn.Since)
+		add(kindStream, fn.Stream, fn.Since)
 	}
 	if exists(requests) && !(fn.Stream == requests && fn.Since == fn.Created) {
-		add(ofRequests, requests, fn.Created)
+		add(kindRequests, requests, fn.Created)
 	}
 	if hasTimers {
-		add(ofTimers, timers, fn.Created)
+		add(kindTimers, timers, fn.Created)
 	}
 	return out
 }
@@ -113,7 +113,7 @@ func (t *trigger) current(ctx context.Context) (*function.Function, error) {
 
 // serves reports whether a version of the function needs the trigger.
 func (t *trigger) serves(fn *function.Function) bool {
-	if t.kind == ofStream {
+	if t.kind == kindStream {
 		return t.consumer.Stream == fn.Stream && t.consumer.Since == fn.Since
 	}
 	return t.consumer.Since == fn.Created

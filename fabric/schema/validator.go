@@ -12,11 +12,11 @@ import (
 // These are the keys of further options in CollectionSpec.Extra.
 const (
 	ExtraGeneratesKeys = "generatesKeys" // not empty if users may not choose the keys of new documents
-	ExtraSchema        = "schema"        // what documents must look like, see package validation; "" for anything
+	ExtraSchema        = "schema"        // the JSON Schema definition (package validation); "" disables validation
 	ExtraMaterialized  = "materialized"  // of a local collection: the query whose rows it holds
 )
 
-// Validator checks documents before they are written here. It may be used from many goroutines.
+// Validator checks the documents of local writes. It is safe for concurrent use.
 type Validator struct {
 	definition    func() (*validation.Definition, error) // parsed on first use, because there can be many collections
 	rules         sync.Pool                              // of *validation.Rule, one for each check that runs

@@ -81,7 +81,7 @@ func (q *request) movePipeline() error {
 	f := object(body)
 	locations := f.texts("locations")
 	if f.err == nil && locations == nil {
-		f.fail("locations is missing; [] lets the pipeline run at all")
+		f.fail("locations is missing; use [] to run the pipeline at all locations")
 	}
 	if f.err != nil {
 		return f.err

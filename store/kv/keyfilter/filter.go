@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	firstWords  = 4 << 10
-	layerGrowth = 4
-	keysPerWord = 4
+	firstLayerWords = 4 << 10
+	layerGrowth     = 4
+	keysPerWord     = 4
 	// minFilterBytes is charged for a filter without keys, which bounds the number of filters.
 	minFilterBytes = 4 << 10
 )
@@ -59,7 +59,7 @@ func (f *filter) add(key []byte, reserve func(bytes int64) bool) bool {
 		return true
 	}
 	if f.room == 0 {
-		words := firstWords
+		words := firstLayerWords
 		if n := len(f.layers); n > 0 {
 			words = layerGrowth * len(f.layers[n-1])
 		}

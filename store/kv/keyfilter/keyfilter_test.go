@@ -74,7 +74,7 @@ func TestFilterHasKeysFromBeforeDuringAndAfterItsScan(t *testing.T) {
 		return nil
 	}
 	set.build(Space(key(0)))
-	for range 2 * firstWords * keysPerWord {
+	for range 2 * firstLayerWords * keysPerWord {
 		s.insert(set)
 	}
 	s.check(t, set, true)
@@ -101,7 +101,7 @@ func TestScanWaitsForRunningWrites(t *testing.T) {
 
 func TestIncompleteFilterIsDropped(t *testing.T) {
 	t.Parallel()
-	const fit, budget = firstWords * keysPerWord, 16 * firstWords
+	const fit, budget = firstLayerWords * keysPerWord, 16 * firstLayerWords
 	for name, s := range map[string]*source{
 		"the scan fails":        {keys: 10, duringScan: func() error { return io.ErrUnexpectedEOF }},
 		"the scan has no room":  {keys: fit + 1000},
@@ -137,8 +137,8 @@ func TestSpaceThatOverflowsIsNotScannedUntilItShrinks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		scans := 0
-		s := &source{keys: 2 * firstWords * keysPerWord, size: 1000, duringScan: func() error { scans++; return nil }}
-		set := New(s, 16*firstWords)
+		s := &source{keys: 2 * firstLayerWords * keysPerWord, size: 1000, duringScan: func() error { scans++; return nil }}
+		set := New(s, 16*firstLayerWords)
 		miss := func() {
 			for range 3 * minMisses {
 				set.Missed(key(-1))
@@ -158,8 +158,8 @@ func TestSpaceThatOverflowsBeforeItHasASizeIsScannedAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := new(source)
-		set := New(s, 16*firstWords)
-		for _, s.keys = range []int{2 * firstWords * keysPerWord, 10} {
+		set := New(s, 16*firstLayerWords)
+		for _, s.keys = range []int{2 * firstLayerWords * keysPerWord, 10} {
 			for range minMisses {
 				set.Missed(key(-1))
 			}
