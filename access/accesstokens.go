@@ -12,13 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Access tokens are API keys that ArangoDB drivers send as a password. A token is accessPrefix
-// followed by the key, and its number is part of the key's id.
+// Access tokens are API keys that ArangoDB drivers send as a password. A token is a fixed prefix followed by the key, and its
+// number is part of the key's id.
 const (
-	accessPrefix           = "v1."
-	accessID               = "token-"
-	maxAccessTokenNumber   = 1 << 31 // exclusive upper bound
-	defaultAccessTokenLife = 90 * 24 * time.Hour
+	accessTokenPrefix          = "v1."
+	accessTokenIDPrefix        = "token-"
+	maxAccessTokenNumber       = 1 << 31 // exclusive upper bound
+	defaultAccessTokenLifetime = 90 * 24 * time.Hour
 )
 
 // AccessToken describes an access token.
@@ -33,8 +33,8 @@ func (k *Key) validAt(now int64) bool { return k.Active && (k.Until == 0 || now/
 
 // IsAccessToken reports whether a password has the form of an access token, which needs no user name.
 func IsAccessToken(password string) bool {
-	_, _, _, ok := SplitKey(strings.TrimPrefix(password, accessPrefix))
-	return ok && strings.HasPrefix(password, accessPrefix)
+	_, _, _, ok := SplitKey(strings.TrimPrefix(password, accessTokenPrefix))
+	return ok && strings.HasPrefix(password, accessTokenPrefix)
 }
 
 // byAccessToken authenticates an access token that was sent as a password. user may be empty.
@@ -42,7 +42,7 @@ func (a *Access) byAccessToken(user, text string) (Identity, bool) {
 	if !IsAccessToken(text) {
 		return Identity{}, false
 	}
-	id, err := a.byKey(strings.TrimPrefix(text, accessPrefix))
+	id, err := a.byKey(strings.TrimPrefix(text, accessTokenPrefix))
 	return id, err == nil && (user == "" || user == id.User)
 }
 
@@ -51,7 +51,7 @@ func (a *Access) byAccessToken(user, text string) (Identity, bool) {
 func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label string, until int64) (AccessToken, error) {
 	now := a.clock.WallMs()
 	if until == 0 {
-		until = now/1000 + int64(defaultAccessTokenLife.Seconds())
+		until = now/1000 + int64(defaultAccessTokenLifetime.Seconds())
 	}
 	if label == "" || len(label) > 100 || until <= now/1000 {
 		return AccessToken{}, fmt.Errorf("%w: an access token has a name of 1 to 100 bytes and an expiry in the future", ErrBadArgument)
@@ -67,12 +67,12 @@ func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label stri
 		return AccessToken{}, fmt.Errorf("%w: %s has an access token of the name %s", ErrKeyExists, user, label)
 	}
 	t := AccessToken{Number: int64(a.random.Uint64() % maxAccessTokenNumber)}
-	w, keyText := a.keyWrite(fabric.Insert, tenant, user, accessID+strconv.FormatInt(t.Number, 10), "")
+	w, keyText := a.keyWrite(fabric.Insert, tenant, user, accessTokenIDPrefix+strconv.FormatInt(t.Number, 10), "")
 	w.Document = w.Document.With("label", value.String(label)).With("until", value.Int(until))
 	if _, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
 		return AccessToken{}, err
 	}
-	t.Key, t.Text = keyOf(w.Document).Key, accessPrefix+keyText
+	t.Key, t.Text = keyOf(w.Document).Key, accessTokenPrefix+keyText
 	return t, nil
 }
 
@@ -84,7 +84,7 @@ func (a *Access) AccessTokens(tenant, user string) ([]AccessToken, error) {
 	keys, err := a.Keys(tenant)
 	out := []AccessToken{}
 	for _, k := range keys {
-		number, found := strings.CutPrefix(k.ID, accessID)
+		number, found := strings.CutPrefix(k.ID, accessTokenIDPrefix)
 		if n, parseErr := strconv.ParseInt(number, 10, 64); found && parseErr == nil && k.User == user && k.Label != "" {
 			k.Active = k.validAt(a.clock.WallMs())
 			out = append(out, AccessToken{Key: k, Number: n})

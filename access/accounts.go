@@ -20,6 +20,7 @@ const subjectsMember = "subjects"
 
 func (a Account) key() string { return a.Issuer + " " + a.ClientID }
 
+// member returns the patch for a user's document that links it to the account.
 func (a Account) member() value.Member {
 	return field(subjectsMember, value.Object(field(a.key(), value.String(a.Subject))))
 }
@@ -53,9 +54,9 @@ const derivedPrefixBytes = 48
 
 var derivedNameForm = regexp.MustCompile(`^_.*-[0-9a-f]{32}$`)
 
-// derivedName makes a user name from a text that is invalid or taken. The hash keeps texts apart that have the same readable part.
+// derivedName makes a user name from a text that is invalid or taken as one. The hash distinguishes texts with the same readable part.
 func derivedName(issuer, text string) string {
-	readable, hash := nameOf(text), sha256.Sum256([]byte(issuer+" "+text))
+	readable, hash := userNameFromEmail(text), sha256.Sum256([]byte(issuer+" "+text))
 	readable = strings.TrimPrefix(readable[:min(len(readable), derivedPrefixBytes)], "_")
 	return fmt.Sprintf("_%s-%x", readable, hash[:16])
 }

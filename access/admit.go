@@ -97,7 +97,7 @@ func (g *Guest) find(a *Access) (*user, error) {
 	known, err := a.ByEmail(g.Email)
 	switch {
 	case errors.Is(err, ErrUserNotFound):
-		g.Name = nameOf(g.Email)
+		g.Name = userNameFromEmail(g.Email)
 		other, err := a.findUser(g.Tenant, g.Name)
 		if other != nil || CheckUser(g.Name) != nil {
 			g.Name = derivedName(g.Account.Issuer, g.Email)
@@ -107,7 +107,7 @@ func (g *Guest) find(a *Access) (*user, error) {
 		return nil, err
 	case known.Tenant != g.Tenant:
 		return nil, fmt.Errorf("%w: the user with the address %s is of another tenant", ErrUnauthorized, g.Email)
-	case lowerASCII(known.Email) != lowerASCII(g.Email): // case folding takes a dotless i for an i, and the Kelvin sign for a k
+	case lowerASCII(known.Email) != lowerASCII(g.Email): // Unicode case folding equates a dotless i with i, and the Kelvin sign with k
 		return nil, fmt.Errorf("%w: the address %+q only resembles that of a user", ErrUnauthorized, g.Email)
 	}
 	g.Name = known.Name
@@ -124,8 +124,8 @@ func lowerASCII(text string) string {
 	}, text)
 }
 
-// nameOf derives a user name from an e-mail address.
-func nameOf(email string) string {
+// userNameFromEmail derives a user name from an e-mail address.
+func userNameFromEmail(email string) string {
 	name := strings.Map(func(r rune) rune {
 		if CheckUser("_"+string(r)) != nil {
 			return '_'

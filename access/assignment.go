@@ -15,9 +15,9 @@ type Assignment struct {
 	Attributes value.Value         // an object, or null
 }
 
-// members validates an assignment and returns it as members of the document of
+// documentMembers validates an assignment and returns it as members of the document of
 // the user or key.
-func (as Assignment) members(ctx context.Context, a *Access, h Holder) ([]value.Member, error) {
+func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) ([]value.Member, error) {
 	var out []value.Member
 	if !as.Attributes.IsNull() {
 		if err := checkAttributes(as.Attributes); err != nil {
@@ -28,7 +28,7 @@ func (as Assignment) members(ctx context.Context, a *Access, h Holder) ([]value.
 	if as.Roles == nil {
 		return out, nil
 	}
-	if err := h.limitable(); err != nil {
+	if err := h.checkRestrictable(); err != nil {
 		return nil, err
 	}
 	if err := a.system.Require(ctx, feature.Roles); err != nil {
@@ -54,7 +54,7 @@ func (as Assignment) members(ctx context.Context, a *Access, h Holder) ([]value.
 
 // CreateUser creates a user that has the assignment.
 func (as Assignment) CreateUser(ctx context.Context, a *Access, u User, password string) error {
-	extraMembers, err := as.members(ctx, a, Holder{Tenant: u.Tenant, Name: u.Name})
+	extraMembers, err := as.documentMembers(ctx, a, Holder{Tenant: u.Tenant, Name: u.Name})
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (as Assignment) CreateUser(ctx context.Context, a *Access, u User, password
 
 // CreateKey creates an API key that has the assignment, and returns its full text.
 func (as Assignment) CreateKey(ctx context.Context, a *Access, tenant, user, id string) (string, error) {
-	extraMembers, err := as.members(ctx, a, Holder{Tenant: tenant, Name: id, Key: true})
+	extraMembers, err := as.documentMembers(ctx, a, Holder{Tenant: tenant, Name: id, Key: true})
 	if err != nil {
 		return "", err
 	}

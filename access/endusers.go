@@ -54,11 +54,11 @@ func (i Identity) TicketScope() (Scope, error) { return parseScope(i.Scope) }
 // Subject returns the attribute "user", or "" if the scope has none.
 func (s Scope) Subject() string { return strings.TrimPrefix(ticketSubject(s.Attributes), TicketPrefix) }
 
-// endUserMembership takes the roles and attributes from the scope alone.
-func endUserMembership(id Identity, fabric string) (membership, error) {
+// endUserEntitlements takes the roles and attributes from the scope alone, because an end user has no user record.
+func endUserEntitlements(id Identity, fabric string) (entitlements, error) {
 	s, err := parseScope(id.Scope)
 	if err != nil || s.Fabric != fabric {
-		return membership{}, err
+		return entitlements{}, err
 	}
-	return membership{roles: s.Roles, denies: s.omitted, attributes: s.Attributes}, nil
+	return entitlements{roles: s.Roles, omittedRoles: s.omitted, attributes: s.Attributes}, nil
 }

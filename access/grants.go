@@ -75,11 +75,10 @@ func grantsOf(doc value.Value) Grants {
 	return out
 }
 
-// levelsIn returns the levels in a fabric by resource. With implied, a fabric without a level gets
-// ReadWrite.
-func (g Grants) levelsIn(fabric string, implied bool) map[string]Level {
+// levelsIn returns the levels in a fabric by resource. If defaultReadWrite is set, a fabric without a level gets ReadWrite.
+func (g Grants) levelsIn(fabric string, defaultReadWrite bool) map[string]Level {
 	out := map[string]Level{}
-	if implied {
+	if defaultReadWrite {
 		out[""] = ReadWrite
 	}
 	if l, ok := g[Default][""]; ok {
@@ -89,8 +88,8 @@ func (g Grants) levelsIn(fabric string, implied bool) map[string]Level {
 	return out
 }
 
-// capsIn returns the levels on resources of the fabric Default that apply in a fabric. They are upper bounds and grant nothing.
-// A fabric with a level of its own is exempt from those that name no particular resource.
+// capsIn returns the resource levels that were granted for all fabrics (Default) and apply in this one. They are upper bounds
+// and grant nothing. A fabric with a level of its own is exempt from wildcard caps such as "collection/*".
 func (g Grants) capsIn(fabric string) map[string]Level {
 	_, hasLevel := g[fabric][""]
 	caps := maps.Clone(g[Default])
@@ -100,8 +99,8 @@ func (g Grants) capsIn(fabric string) map[string]Level {
 	return caps
 }
 
-// capLevels lowers the resources without a level of their own to their caps. It adds only
-// entries that change a level, because any entry ends the admin right to the fabric.
+// capLevels lowers the resources without a level of their own to their caps. It adds only entries that change a level, because
+// any entry for a resource removes the admin right to the fabric (see roleOfLevels).
 func capLevels(levels, caps map[string]Level) map[string]Level {
 	out := maps.Clone(levels)
 	for _, defaults := range []bool{true, false} { // named resources fall back to the capped defaults
@@ -166,11 +165,11 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	if _, err := b.findPrivileges(h); err != nil {
 		return "", err
 	}
-	member, err := b.membership(id, s.Fabric)
+	member, err := b.entitlementsOf(id, s.Fabric)
 	switch {
 	case err != nil:
 		return "", err
-	case member.all:
+	case member.unrestricted:
 		return ReadWrite, nil
 	case member.levels != nil && len(member.roles) == 0:
 		return levelAt(capLevels(member.levels, member.caps), s), nil
@@ -184,7 +183,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	case KindCollection:
 		right = r.Collection(s.Name).Right()
 	case KindStream:
-		right = r.KnowingStreams(func(string) bool { return true }).Collection(s.Name).Right()
+		right = r.WithStreamLookup(func(string) bool { return true }).Collection(s.Name).Right()
 	case KindWorker:
 		right = r.Worker(s.Name)
 	}
@@ -201,7 +200,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 
 // SetGrant gives a holder a level. An empty level revokes the grant.
 func (b *rolebook) SetGrant(ctx context.Context, h Holder, s Subject, l Level) error {
-	if err := h.limitable(); err != nil {
+	if err := h.checkRestrictable(); err != nil {
 		return err
 	}
 	if err := checkLevel(l, s.Kind == KindStream); err != nil {

@@ -49,7 +49,7 @@ func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r = r.KnowingStreams(func(name string) bool { return name == "s" })
+			r = r.WithStreamLookup(func(name string) bool { return name == "s" })
 			got[i] = [5]string{r.Fabric().String(), r.Worker("c").String(),
 				r.Collection("c").Right().String(), r.Collection("_c").Right().String(), r.Collection("s").Right().String()}
 		}

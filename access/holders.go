@@ -32,7 +32,7 @@ func (h Holder) documentKey() (collection, key string) {
 	return usersCollection, h.Tenant + ":" + h.Name
 }
 
-func (h Holder) missing() error {
+func (h Holder) errNotFound() error {
 	if h.Key {
 		return fmt.Errorf("%w: %s", ErrKeyNotFound, h.Name)
 	}
@@ -90,13 +90,13 @@ func (b *rolebook) findPrivileges(h Holder) (*privileges, error) {
 		if err == nil && k != nil {
 			return &k.held, nil
 		}
-		return nil, cmp.Or(err, h.missing())
+		return nil, cmp.Or(err, h.errNotFound())
 	}
 	u, err := b.findUser(h.Tenant, h.Name)
 	if err == nil && u != nil {
 		return &u.held, nil
 	}
-	return nil, cmp.Or(err, h.missing())
+	return nil, cmp.Or(err, h.errNotFound())
 }
 
 // patchHolder merges a patch into the holder's document. A null removes the member.
@@ -110,7 +110,7 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 	_, err := b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	switch fabric.CodeOf(err) {
 	case fabric.NotFound, fabric.BadKey:
-		return h.missing()
+		return h.errNotFound()
 	}
 	return err
 }
@@ -149,7 +149,7 @@ func (b *rolebook) RolesOf(h Holder, fabric string) (roles []string, set bool, e
 // SetRoles replaces a holder's roles in a fabric. From then on the holder has only its roles
 // and grants, in all fabrics.
 func (b *rolebook) SetRoles(ctx context.Context, h Holder, fabricName string, roles []string) error {
-	if err := h.limitable(); err != nil {
+	if err := h.checkRestrictable(); err != nil {
 		return err
 	}
 	if err := b.system.Require(ctx, feature.Roles); err != nil {
@@ -170,8 +170,8 @@ func (b *rolebook) SetRoles(ctx context.Context, h Holder, fabricName string, ro
 
 func field(name string, v value.Value) value.Member { return value.Member{Name: name, Value: v} }
 
-// limitable refuses the user root, which always has all rights.
-func (h Holder) limitable() error {
+// checkRestrictable refuses the user root, which always has all rights.
+func (h Holder) checkRestrictable() error {
 	if !h.Key && h.Name == RootUser {
 		return fmt.Errorf("%w: the user root may do everything; give roles to an API key of root instead", ErrBadArgument)
 	}

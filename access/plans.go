@@ -96,9 +96,9 @@ func (p Plans) CanonicalName(name string) (string, error) {
 	if name == "" {
 		return "", nil
 	}
-	_, unknown := p.Get(name)
-	if !errors.Is(unknown, ErrPlanNotFound) {
-		return name, unknown
+	_, lookupErr := p.Get(name)
+	if !errors.Is(lookupErr, ErrPlanNotFound) {
+		return name, lookupErr
 	}
 	all, err := p.List()
 	if err != nil {
@@ -107,7 +107,7 @@ func (p Plans) CanonicalName(name string) (string, error) {
 	if i := slices.IndexFunc(all, func(p Plan) bool { return strings.EqualFold(p.Name, name) }); i >= 0 {
 		return all[i].Name, nil
 	}
-	return "", unknown
+	return "", lookupErr
 }
 
 func planOf(doc value.Value) Plan {

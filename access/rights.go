@@ -17,13 +17,13 @@ type rolebook struct {
 	Operations policy.Operations // as in Config
 }
 
-// membership is the roles, levels and attributes of an identity in a fabric. It is unrelated to policy.Membership.
-type membership struct {
-	all    bool // unrestricted, in all fabrics of the tenant
-	roles  []string
-	denies []string         // roles that a ticket omits; their denials still apply
-	levels map[string]Level // levels from grants, by resource; nil if grants do not apply
-	caps   map[string]Level // upper bounds on levels, from grants for all fabrics
+// entitlements are the roles, levels and attributes of an identity in a fabric.
+type entitlements struct {
+	unrestricted bool // has all rights in all fabrics of the tenant
+	roles        []string
+	omittedRoles []string         // roles that a ticket omits; their denials still apply
+	levels       map[string]Level // levels from grants, by resource; nil if grants do not apply
+	caps         map[string]Level // upper bounds on levels, from grants for all fabrics
 	// attributes merges those of the user, the key and the ticket. Later ones win.
 	attributes value.Value
 }
@@ -55,11 +55,11 @@ func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 	if cached {
 		return r.rights, nil
 	}
-	member, err := b.membership(id, fabric)
+	member, err := b.entitlementsOf(id, fabric)
 	if err != nil {
 		return nil, err
 	}
-	if !member.all {
+	if !member.unrestricted {
 		if r.rights, err = b.buildRights(id.Tenant, fabric, member); err != nil {
 			return nil, err
 		}
@@ -73,30 +73,30 @@ func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 	return r.rights, nil
 }
 
-// administers reports whether a membership has the admin right to the fabric.
-func (b *rolebook) administers(tenant, fabric string, member membership) (bool, error) {
-	if member.all {
+// isFabricAdmin reports whether the entitlements include the admin right to the fabric.
+func (b *rolebook) isFabricAdmin(tenant, fabric string, member entitlements) (bool, error) {
+	if member.unrestricted {
 		return true, nil
 	}
 	r, err := b.buildRights(tenant, fabric, member)
 	return err == nil && r.Fabric().Has(policy.Admin), err
 }
 
-// membership resolves the roles, levels and attributes of an identity in a fabric.
-func (b *rolebook) membership(id Identity, fabric string) (membership, error) {
+// entitlementsOf resolves the roles, levels and attributes of an identity in a fabric.
+func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, error) {
 	if id.User == EndUser {
-		return endUserMembership(id, fabric)
+		return endUserEntitlements(id, fabric)
 	}
 	u, err := b.findUser(id.Tenant, id.User)
 	if err != nil || u == nil {
-		return membership{}, err
+		return entitlements{}, err
 	}
-	member := membership{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
+	member := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
 	effective := &u.held
 	if id.KeyID != "" {
 		k, err := b.findKey(id.Tenant, id.KeyID)
 		if err != nil || k == nil {
-			return membership{}, err
+			return entitlements{}, err
 		}
 		member.attributes = overlay(member.attributes, k.held.attributes)
 		if k.held.limited() {
@@ -105,7 +105,7 @@ func (b *rolebook) membership(id Identity, fabric string) (membership, error) {
 	}
 	switch {
 	case !effective.limited():
-		member.all = true
+		member.unrestricted = true
 	default:
 		member.roles = effective.roles[fabric]
 		if effective.roles == nil || len(effective.grants) > 0 {
@@ -114,27 +114,27 @@ func (b *rolebook) membership(id Identity, fabric string) (membership, error) {
 		}
 	}
 	if id.Scope != "" {
-		return b.scoped(id, fabric, member)
+		return b.narrowToScope(id, fabric, member)
 	}
 	return member, nil
 }
 
-// scoped narrows the membership of a ticket's issuer to the ticket's scope.
-func (b *rolebook) scoped(id Identity, fabric string, issuerRights membership) (membership, error) {
+// narrowToScope narrows the entitlements of a ticket's issuer to the ticket's scope.
+func (b *rolebook) narrowToScope(id Identity, fabric string, issuerRights entitlements) (entitlements, error) {
 	s, err := parseScope(id.Scope)
 	if err != nil || s.Fabric != fabric {
-		return membership{}, err
+		return entitlements{}, err
 	}
-	admin, err := b.administers(id.Tenant, fabric, issuerRights)
+	admin, err := b.isFabricAdmin(id.Tenant, fabric, issuerRights)
 	if err != nil {
-		return membership{}, err
+		return entitlements{}, err
 	}
 	if !admin && s.Attributes.Len() > 0 { // only administrators set attributes, and the issuer is no longer one
-		return membership{}, nil
+		return entitlements{}, nil
 	}
-	member := membership{attributes: overlay(issuerRights.attributes, s.Attributes), denies: issuerRights.roles}
+	member := entitlements{attributes: overlay(issuerRights.attributes, s.Attributes), omittedRoles: issuerRights.roles}
 	switch {
-	case s.Roles == nil && issuerRights.all:
+	case s.Roles == nil && issuerRights.unrestricted:
 		member.roles = []string{RoleAdmin}
 	case s.Roles == nil:
 		member.roles, member.levels, member.caps = issuerRights.roles, issuerRights.levels, issuerRights.caps
@@ -157,10 +157,10 @@ func overlay(object, overrides value.Value) value.Value {
 	return value.MergePatch(object, overrides, true, false)
 }
 
-// buildRights computes the rights of a membership. A role that does not exist here grants nothing.
-func (b *rolebook) buildRights(tenant, fabric string, member membership) (*policy.Rights, error) {
+// buildRights computes rights from entitlements. A role that does not exist at this location grants nothing.
+func (b *rolebook) buildRights(tenant, fabric string, member entitlements) (*policy.Rights, error) {
 	roles := make([]policy.Role, 0, len(member.roles)+1)
-	for i, name := range slices.Concat(member.roles, member.denies) {
+	for i, name := range slices.Concat(member.roles, member.omittedRoles) {
 		r, found, err := b.loadRole(tenant, fabric, name)
 		if err != nil {
 			return nil, err
@@ -218,7 +218,7 @@ func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, err
 func roleOfLevels(levels map[string]Level) value.Value {
 	fabricLevel := levels[""]
 	if len(levels) == 1 && fabricLevel == ReadWrite {
-		return builtIn(RoleAdmin)
+		return builtInRules(RoleAdmin)
 	}
 	rights := func(l Level, names ...string) value.Value {
 		var out []value.Value

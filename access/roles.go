@@ -26,11 +26,13 @@ const (
 	RoleAdmin = "admin"
 )
 
-// BuiltIn reports whether every fabric has a role of this name.
-func BuiltIn(role string) bool { return role == RoleRead || role == RoleWrite || role == RoleAdmin }
+// IsBuiltInRole reports whether every fabric has a role of this name.
+func IsBuiltInRole(role string) bool {
+	return role == RoleRead || role == RoleWrite || role == RoleAdmin
+}
 
-// builtIn returns the rules of a built-in role.
-func builtIn(role string) value.Value {
+// builtInRules returns the rules of a built-in role.
+func builtInRules(role string) value.Value {
 	rules, _ := policy.Builtin(role)
 	return rules.Value()
 }
@@ -53,7 +55,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	if err := CheckRole(r.Name); err != nil {
 		return err
 	}
-	if BuiltIn(r.Name) {
+	if IsBuiltInRole(r.Name) {
 		return fmt.Errorf("%w: the role %s is the same in every fabric; choose another name", ErrBadArgument, r.Name)
 	}
 	rules, err := policy.ParseRole(r.Rules)
@@ -103,8 +105,8 @@ func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
 	if name == RoleMonitor {
 		return Role{}, errMonitorRole
 	}
-	if BuiltIn(name) {
-		return Role{Name: name, Rules: builtIn(name)}, nil
+	if IsBuiltInRole(name) {
+		return Role{Name: name, Rules: builtInRules(name)}, nil
 	}
 	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabricName, name))
 	if err == nil && !found {
@@ -117,14 +119,14 @@ func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
 func (b *rolebook) Roles(tenant, fabricName string) ([]Role, error) {
 	var out []Role
 	for _, name := range []string{RoleRead, RoleWrite, RoleAdmin} {
-		out = append(out, Role{Name: name, Rules: builtIn(name)})
+		out = append(out, Role{Name: name, Rules: builtInRules(name)})
 	}
 	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) { out = append(out, roleOf(doc)) })
 	return out, err
 }
 
-// CheckUnheld fails with ErrRoleInUse if a user or key holds a role.
-func (b *rolebook) CheckUnheld(tenant, fabricName, name string) error {
+// CheckRoleUnused fails with ErrRoleInUse if a user or key holds a role.
+func (b *rolebook) CheckRoleUnused(tenant, fabricName, name string) error {
 	var holders []string
 	err := b.eachHolder(tenant, func(h Holder, held *privileges) {
 		if slices.Contains(held.roles[fabricName], name) {
@@ -147,13 +149,13 @@ func (b *rolebook) CheckUnheld(tenant, fabricName, name string) error {
 
 // DropRole removes a role that no user or key holds.
 func (b *rolebook) DropRole(ctx context.Context, tenant, fabricName, name string) error {
-	if BuiltIn(name) {
+	if IsBuiltInRole(name) {
 		return fmt.Errorf("%w: every fabric has the role %s", ErrBadArgument, name)
 	}
 	if _, err := b.Role(tenant, fabricName, name); err != nil {
 		return err
 	}
-	err := b.CheckUnheld(tenant, fabricName, name)
+	err := b.CheckRoleUnused(tenant, fabricName, name)
 	if err != nil {
 		return err
 	}
@@ -199,11 +201,11 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 			patch = append(patch, field(rolesMember, value.Object(field(fabricName, value.Null()))))
 		}
 		if _, ok := held.grants[fabricName]; ok {
-			left := []value.Member{field(fabricName, value.Null())}
+			grantsPatch := []value.Member{field(fabricName, value.Null())}
 			if held.roles == nil && len(held.grants) == 1 { // a holder without any grant would become unrestricted
-				left = append(left, field(Default, value.Object(field(fabricMember, value.String(string(ReadWrite))))))
+				grantsPatch = append(grantsPatch, field(Default, value.Object(field(fabricMember, value.String(string(ReadWrite))))))
 			}
-			patch = append(patch, field(grantsMember, value.Object(left...)))
+			patch = append(patch, field(grantsMember, value.Object(grantsPatch...)))
 		}
 		if patch != nil {
 			collection, key := h.documentKey()

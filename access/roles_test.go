@@ -31,7 +31,7 @@ func TestForgetFabricSkipsRemovedHolders(t *testing.T) {
 	}
 	afterScan := sync.OnceFunc(func() { noError(t, a.DropUser(ctx, "t", "bob")) })
 	noError(t, a.ForgetFabric(hookedContext{ctx, afterScan}, "t", "shop"))
-	noError(t, a.CheckUnheld("t", "shop", RoleRead))
+	noError(t, a.CheckRoleUnused("t", "shop", RoleRead))
 	if _, err := a.User("t", "bob"); err == nil {
 		t.Error("the removed user exists")
 	}

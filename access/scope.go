@@ -12,8 +12,8 @@ import (
 
 // The default and maximum lifetime of a ticket for a fabric.
 const (
-	ScopeLife    = 15 * time.Minute
-	MaxScopeLife = 24 * time.Hour
+	DefaultScopeLifetime = 15 * time.Minute
+	MaxScopeLifetime     = 24 * time.Hour
 )
 
 // maxScopeBytes lets a ticket fit into a URL.
@@ -78,8 +78,8 @@ func (a *Access) Delegate(ctx context.Context, header string, local bool, s Scop
 	if err != nil {
 		return "", expires, err
 	}
-	if life < time.Second || life > MaxScopeLife {
-		return "", expires, fmt.Errorf("%w: a ticket is good for 1 second to %d", ErrBadArgument, int(MaxScopeLife.Seconds()))
+	if life < time.Second || life > MaxScopeLifetime {
+		return "", expires, fmt.Errorf("%w: a ticket is good for 1 second to %d", ErrBadArgument, int(MaxScopeLifetime.Seconds()))
 	}
 	if s, err = a.checkScope(id, s); err != nil {
 		return "", expires, err
@@ -114,11 +114,11 @@ func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 			return s, err
 		}
 	}
-	member, err := b.membership(id, s.Fabric)
+	member, err := b.entitlementsOf(id, s.Fabric)
 	if err != nil {
 		return s, err
 	}
-	admin, err := b.administers(id.Tenant, s.Fabric, member)
+	admin, err := b.isFabricAdmin(id.Tenant, s.Fabric, member)
 	if err != nil {
 		return s, err
 	}

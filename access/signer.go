@@ -40,13 +40,13 @@ func (s signer) sign(c jwt.Claims) (string, error) {
 	return jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(s.secret)
 }
 
-// token signs a token that expires at end.
-func (s signer) token(id Identity, end time.Time) (string, error) {
+// token signs a token for an identity, or a ticket if the identity has a scope.
+func (s signer) token(id Identity, expires time.Time) (string, error) {
 	issuerName := issuer
 	if id.Scope != "" {
 		issuerName = scopedIssuer
 	}
-	c, err := s.claims(id, issuerName, end)
+	c, err := s.claims(id, issuerName, expires)
 	if err != nil {
 		return "", err
 	}
@@ -54,13 +54,13 @@ func (s signer) token(id Identity, end time.Time) (string, error) {
 }
 
 // claims returns the claims for an identity.
-func (s signer) claims(id Identity, issuer string, end time.Time) (claims, error) {
+func (s signer) claims(id Identity, issuer string, expires time.Time) (claims, error) {
 	current, err := s.epochOf(id)
 	return claims{Tenant: id.Tenant, Username: id.User, KeyID: id.KeyID, Scope: id.Scope, Origin: id.Origin, Epoch: current, RegisteredClaims: jwt.RegisteredClaims{
-		Issuer: issuer, IssuedAt: jwt.NewNumericDate(s.now()), ExpiresAt: jwt.NewNumericDate(end)}}, err
+		Issuer: issuer, IssuedAt: jwt.NewNumericDate(s.now()), ExpiresAt: jwt.NewNumericDate(expires)}}, err
 }
 
-// parseBearer is bearer without the cache.
+// parseBearer verifies a token or ticket and returns its claims. Unlike bearer, it uses no cache.
 func (s signer) parseBearer(text string) (*claims, error) {
 	var c claims
 	if err := s.parse(text, "", time.Minute, &c); err != nil {
@@ -88,7 +88,8 @@ func (s signer) parse(text, issuer string, leeway time.Duration, target jwt.Clai
 	return nil
 }
 
-// current returns the identity of claims whose epoch is still current. Identity.Less says that it may have fewer rights than its user.
+// current returns the identity in the claims, and fails if the password or API key has changed since they were signed. It sets
+// Identity.Less if the identity may have fewer rights than its user.
 func (s signer) current(c *claims) (Identity, error) {
 	id := Identity{Tenant: c.Tenant, User: c.Username, KeyID: c.KeyID, Scope: c.Scope, Origin: c.Origin, Less: c.Scope != ""}
 	currentEpoch, err := s.epochOf(id)

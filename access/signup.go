@@ -7,8 +7,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// InvitationLife is how long a sign-up link is valid.
-const InvitationLife = time.Hour
+// InvitationLifetime is how long a sign-up link is valid.
+const InvitationLifetime = time.Hour
 
 // invitationIssuer differs from the issuer of tokens, so that an invitation is never accepted as one.
 const invitationIssuer = "selvedge-sign-up"
@@ -25,11 +25,11 @@ func (y Tenancy) Invite(email string) (string, error) {
 		return "", err
 	}
 	return s.sign(invitation{email, jwt.RegisteredClaims{Issuer: invitationIssuer, IssuedAt: jwt.NewNumericDate(s.now()),
-		ExpiresAt: jwt.NewNumericDate(s.now().Add(InvitationLife))}})
+		ExpiresAt: jwt.NewNumericDate(s.now().Add(InvitationLifetime))}})
 }
 
-// Invited returns the e-mail address of a valid invitation.
-func (y Tenancy) Invited(text string) (string, error) {
+// VerifyInvitation returns the e-mail address of a valid invitation.
+func (y Tenancy) VerifyInvitation(text string) (string, error) {
 	s, err := y.access.signer()
 	if err != nil {
 		return "", err

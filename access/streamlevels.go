@@ -54,14 +54,14 @@ func onlyStreamLevels(levels map[string]Level) map[string]Level {
 // capInheritedLevels applies caps on streams to the levels that streams inherit from collections.
 // Only the levels in own, which were granted on streams, are exempt. All maps are keyed like collections.
 func capInheritedLevels(levels, own, caps map[string]Level) map[string]Level {
-	const all = KindCollection + "/" + Default
+	const wildcard = KindCollection + "/" + Default
 	out := maps.Clone(levels)
 	// The default comes first, because named streams fall back to it.
-	for _, resource := range slices.Concat([]string{all}, slices.Collect(maps.Keys(levels)), slices.Collect(maps.Keys(caps))) {
+	for _, resource := range slices.Concat([]string{wildcard}, slices.Collect(maps.Keys(levels)), slices.Collect(maps.Keys(caps))) {
 		kind, name, _ := strings.Cut(resource, "/")
 		limit := caps[resource]
-		if limit == "" && own[all] == "" {
-			limit = caps[all]
+		if limit == "" && own[wildcard] == "" {
+			limit = caps[wildcard]
 		}
 		if kind != KindCollection || limit == "" || own[resource] != "" {
 			continue

@@ -87,8 +87,8 @@ func (y Tenancy) find(name string) (*Tenant, error) {
 	return &tenant, nil
 }
 
-// admits refuses the credentials of inactive and unknown tenants. A partial record, left by
-// a removal that raced with a change at another location, admits no one.
+// admits refuses the credentials of inactive and unknown tenants. A partial record, left by a removal that raced with a change
+// at another location, counts as inactive.
 func (y Tenancy) admits(tenant string) error {
 	a := y.access
 	if tenant == a.planet() {
@@ -183,11 +183,9 @@ func (y Tenancy) CheckNew(t *Tenant) error {
 // resources. It runs after all checks and just before the commit, for one
 // tenant at a time.
 //
-// Two tenants of one name would merge and share their data, so the commit also
-// writes a strong document of that name. Only one location at a time, its home,
-// may write that document. The first home is the anchor, the location that
-// decides which others join or leave. A location that becomes the home has received any
-// tenant that an earlier home created.
+// Two tenants of one name would merge and share their data, so the commit also writes a strong document of that name. Only one
+// location at a time, its home, may write that document. The first home is the anchor, which coordinates membership. A location
+// that becomes the home has received any tenant that an earlier home created.
 func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provision func() error) error {
 	a := y.access
 	if password == "" {
@@ -220,7 +218,7 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 		return err
 	}
 	leftovers = slices.DeleteFunc(leftovers, func(w fabric.Write) bool { return w.Collection == usersCollection && w.Key == t.Name+":"+RootUser })
-	if err := y.commitAll(ctx, leftovers); err != nil {
+	if err := y.commitRemovalBatches(ctx, leftovers); err != nil {
 		return err
 	}
 	if err := provision(); err != nil {
@@ -237,8 +235,8 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	return err
 }
 
-// Vacate calls drop if no tenant has the name. This location creates no tenant during the call.
-func (y Tenancy) Vacate(name string, drop func() error) error {
+// RunIfAbsent calls drop if no tenant has the name. This location creates no tenant during the call.
+func (y Tenancy) RunIfAbsent(name string, drop func() error) error {
 	y.access.naming.Lock()
 	defer y.access.naming.Unlock()
 	if _, err := y.Get(name); !errors.Is(err, ErrTenantNotFound) {
@@ -275,8 +273,8 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 			patch = append(patch, field(name, v))
 		}
 	}
-	set("displayName", textOf(c.DisplayName), c.DisplayName != nil)
-	set("plan", textOf(c.Plan), c.Plan != nil)
+	set("displayName", stringOrNull(c.DisplayName), c.DisplayName != nil)
+	set("plan", stringOrNull(c.Plan), c.Plan != nil)
 	set("active", value.Bool(c.Active == nil || *c.Active), c.Active != nil || name == a.planet())
 	if c.Contact != nil {
 		set("contact", *c.Contact, true)
@@ -316,19 +314,20 @@ func (y Tenancy) Drop(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := y.commitAll(ctx, writes); err != nil {
+	if err := y.commitRemovalBatches(ctx, writes); err != nil {
 		return err
 	}
-	return y.commitAll(ctx, []fabric.Write{removal(tenantsCollection, name)}) // last, so that an interrupted removal can be retried
+	return y.commitRemovalBatches(ctx, []fabric.Write{removal(tenantsCollection, name)}) // last, so that an interrupted removal can be retried
 }
 
-func textOf(s *string) value.Value {
+func stringOrNull(s *string) value.Value {
 	if s == nil {
 		return value.Null()
 	}
 	return value.String(*s)
 }
 
+// removal returns a write that removes a document if it exists.
 func removal(collection, key string) fabric.Write {
 	w := fabric.NewWrite(fabric.Remove, collection, key, value.Null())
 	w.IgnoreAbsent = true
@@ -351,8 +350,8 @@ func (y Tenancy) removals(tenant string) (out []fabric.Write, err error) {
 	return out, nil
 }
 
-// commitAll commits removals in batches of bounded size.
-func (y Tenancy) commitAll(ctx context.Context, writes []fabric.Write) error {
+// commitRemovalBatches commits removals in batches of bounded size.
+func (y Tenancy) commitRemovalBatches(ctx context.Context, writes []fabric.Write) error {
 	a := y.access
 	for part := range slices.Chunk(writes, 1000) {
 		if err := a.commitRemovals(ctx, part); err != nil {

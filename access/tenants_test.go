@@ -115,7 +115,7 @@ func TestLeftoversOfATenant(t *testing.T) {
 	if _, err := a.Authenticate(ctx, basic("acme/eve", "old"), false); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("in the next tenant: %v", err)
 	}
-	if err := tenants.commitAll(ctx, []fabric.Write{fabric.NewWrite(fabric.Upsert, tenantsCollection, "ghost", value.Object(field("tenant", value.String("ghost"))))}); err != nil {
+	if err := tenants.commitRemovalBatches(ctx, []fabric.Write{fabric.NewWrite(fabric.Upsert, tenantsCollection, "ghost", value.Object(field("tenant", value.String("ghost"))))}); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := tenants.Change(ctx, "ghost", TenantChange{DisplayName: new(string)}); err != nil || got.Active {
@@ -168,7 +168,7 @@ func TestTenantIsMadeOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if err := TenancyOf(a).Vacate("acme", func() error { return errors.New("it drops what a tenant has") }); err != nil {
+	if err := TenancyOf(a).RunIfAbsent("acme", func() error { return errors.New("it drops what a tenant has") }); err != nil {
 		t.Error(err)
 	}
 	if made.Load() != 1 || placed.Load() != 1 {

@@ -24,7 +24,7 @@ const (
 // maxClockSkew is the leeway for tickets. A location whose clock is further off refuses writes too.
 const maxClockSkew = 5 * time.Second
 
-// ticket is the payload of a ticket.
+// ticket is the JWT payload of a single-purpose ticket.
 type ticket struct {
 	claims
 	Purpose string           `json:"purpose"`

@@ -7,16 +7,16 @@ import (
 	"sync/atomic"
 )
 
-// maxCachedToken is the length of the longest token whose claims are cached. It bounds the memory of the cache.
-const maxCachedToken = 2 << 10
+// maxCachedTokenBytes is the length of the longest token whose claims are cached. It bounds the memory of the cache.
+const maxCachedTokenBytes = 2 << 10
 
 // verifiedTokens is a direct-mapped cache of the claims of tokens with a valid signature. It saves only decoding and verification:
 // revocations are checked for every request, by signer.current.
 type verifiedTokens [4096]atomic.Pointer[verifiedToken]
 
 type verifiedToken struct {
-	sum    [sha256.Size]byte // of the token, which is a credential and is not kept
-	secret []byte
+	sum    [sha256.Size]byte // the token's hash; the token itself is a credential and is not kept
+	secret []byte            // the signing secret that verified it
 	claims *claims
 }
 
@@ -28,7 +28,7 @@ func (s signer) bearer(text string) (*claims, error) {
 		return v.claims, nil
 	}
 	c, err := s.parseBearer(text)
-	if err == nil && len(text) <= maxCachedToken {
+	if err == nil && len(text) <= maxCachedTokenBytes {
 		slot.Store(&verifiedToken{sum, s.secret, c})
 	}
 	return c, err

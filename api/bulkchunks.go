@@ -43,8 +43,8 @@ func (b *bulkWrite) run(ctx context.Context, elements []value.Value) {
 				b.items[i].Err = AsError(err)
 			}
 		}
-		lanes := b.commitTogether(ctx)
-		b.writeSingly(ctx, lanes)
+		lanes := b.commitBatched(ctx)
+		b.commitIndividually(ctx, lanes)
 	}
 }
 
@@ -67,14 +67,14 @@ func (b *bulkWrite) add(position int, element value.Value) error {
 	return err
 }
 
-// commitTogether writes pending items in shared commits. It returns the number of lanes
+// commitBatched writes pending items in shared commits. It returns the number of lanes
 // (concurrent queues) in which the remaining items may be committed.
-func (b *bulkWrite) commitTogether(ctx context.Context) (lanes int) {
+func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 	c, lanes := b.call, b.service.limits.Parallel
 	if len(b.pending.Writes) == 0 || c.may(b.collection, policy.Write) != nil {
 		return lanes
 	}
-	for together := len(b.items) > 1 && !c.isRestricted(b.collection); together; {
+	for batched := len(b.items) > 1 && !c.isRestricted(b.collection); batched; {
 		before := len(b.pending.Writes)
 		receipt, err := b.submit(ctx, c.Fabric.CommitChunk)
 		if code := fabric.CodeOf(err); code == fabric.Timeout || code == fabric.Failed {
@@ -112,7 +112,7 @@ func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric
 	}
 	began := c.work.Now()
 	receipt, err := do(ctx, &chunk)
-	c.work.Exclude(c.work.Now() - began - time.Duration(len(chunk.Writes))*writeWork)
+	c.work.Exclude(c.work.Now() - began - time.Duration(len(chunk.Writes))*writeCPUEstimate)
 	if err != nil {
 		return receipt, err
 	}
@@ -120,7 +120,7 @@ func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric
 	b.pending.Writes, b.pending.Positions = chunk.Writes[:0], chunk.Positions[:0]
 	for i := range receipt.Outcomes {
 		if receipt.Outcomes[i].Decided {
-			b.answer(ctx, &chunk.Writes[i], &receipt.Outcomes[i], &b.items[chunk.Positions[i]])
+			b.fillItem(ctx, &chunk.Writes[i], &receipt.Outcomes[i], &b.items[chunk.Positions[i]])
 		} else {
 			b.pending.Writes, b.pending.Positions = append(b.pending.Writes, chunk.Writes[i]), append(b.pending.Positions, chunk.Positions[i])
 		}
@@ -128,8 +128,8 @@ func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric
 	return receipt, nil
 }
 
-// answer fills in an item from the outcome of its write.
-func (b *bulkWrite) answer(ctx context.Context, w *fabric.Write, outcome *fabric.Outcome, item *Item) {
+// fillItem fills in an item from the outcome of its write.
+func (b *bulkWrite) fillItem(ctx context.Context, w *fabric.Write, outcome *fabric.Outcome, item *Item) {
 	c, result, err := b.call, &outcome.Result, b.call.RedactError(outcome.Err)
 	if !outcome.Replayed.IsZero() {
 		c.committed(&fabric.Receipt{Stamp: outcome.Replayed, Replayed: true})
@@ -164,9 +164,8 @@ func (b *bulkWrite) noteUndecided() {
 	}
 }
 
-// writeSingly commits each pending item in its own transaction. Items with the
-// same key go to the same lane, which keeps their order.
-func (b *bulkWrite) writeSingly(ctx context.Context, lanes int) {
+// commitIndividually commits each pending item in its own transaction. Items with the same key go to the same lane (concurrent queue), which keeps their order.
+func (b *bulkWrite) commitIndividually(ctx context.Context, lanes int) {
 	c, writes := b.call, b.pending.Writes
 	if lanes = min(lanes, len(writes)); lanes == 0 {
 		return

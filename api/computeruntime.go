@@ -35,7 +35,7 @@ type ComputeRuntime struct {
 	// Pipelines has the *pipelinerunner.Runner of each *fabric.Fabric while it runs, so that verbs can ask for its status.
 	Pipelines sync.Map
 
-	logs  sync.Map // of *trigger.Log, by tenant and fabric
+	logs  sync.Map // *trigger.Log by "tenant/fabric"
 	close func()
 
 	DeployLocks compute.DeployLocks

@@ -5,10 +5,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// mayTakeDeadLetters refuses to use a stream that already has other messages for dead
+// checkDeadLetterStream refuses to use a stream that already has other messages for dead
 // letters, unless the caller administers it: reading dead letters takes the right
 // to read their source, so the stream's current readers could lose access.
-func mayTakeDeadLetters(c *Call, name string) error {
+func checkDeadLetterStream(c *Call, name string) error {
 	if c.Rights.Collection(name).Right().Has(policy.Admin) {
 		return nil
 	}

@@ -89,8 +89,8 @@ func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 	return orNil(err)
 }
 
-// checkRevocation refuses a caller whose ticket or token was revoked. A location without the fabric of a ticket has none of its data, so
-// it accepts the ticket; enduser.Registry.Authorize has the exception.
+// checkRevocation refuses a caller whose ticket or token was revoked. A location without the ticket's fabric has none of its data, so it accepts the ticket; see
+// enduser.Registry.Authorize for the exception.
 func (u EndUsers) checkRevocation() error {
 	c := u.Call
 	if err := u.Service.endUsers.Check(&c.Identity, parentName(c.FabricName), parentOf(c.Fabric)); !errors.Is(err, enduser.ErrNotHere) {
@@ -114,9 +114,9 @@ func (e *Envelope) providerCredential(s *Service, followed bool) enduser.Credent
 	return enduser.Credential{Tenant: tenant, Fabric: name, Token: e.providerToken(), Device: e.Device != nil, Followed: followed}
 }
 
-// ownAuthorization returns an Authorization from which package access can derive tickets. It exchanges a provider token for a ticket with
+// nativeAuthorization returns an Authorization from which package access can derive tickets. It exchanges a provider token for a ticket with
 // the same identity and expiry.
-func (e *Envelope) ownAuthorization(ctx context.Context, s *Service) (string, error) {
+func (e *Envelope) nativeAuthorization(ctx context.Context, s *Service) (string, error) {
 	if e.providerToken() == "" {
 		return e.Authorization, nil
 	}
@@ -130,7 +130,7 @@ func (e *Envelope) ownAuthorization(ctx context.Context, s *Service) (string, er
 
 // ticketFor exchanges the credential for a ticket with one purpose.
 func (e *Envelope) ticketFor(ctx context.Context, s *Service, purpose string) (string, error) {
-	authorization, err := e.ownAuthorization(ctx, s)
+	authorization, err := e.nativeAuthorization(ctx, s)
 	if err != nil {
 		return "", err
 	}

@@ -35,7 +35,7 @@ func TestDropFabricOutlivesItsRequest(t *testing.T) {
 	if err := s.DropFabric(ctx, &Call{Tenant: "t", FabricName: SystemFabric}, "shop"); err != nil {
 		t.Error(err)
 	}
-	if err := a.CheckUnheld("t", "shop", access.RoleRead); err != nil {
+	if err := a.CheckRoleUnused("t", "shop", access.RoleRead); err != nil {
 		t.Error(err)
 	}
 }

@@ -50,7 +50,7 @@ func (w Worker) RetryFaults(ctx context.Context, bounds FaultRange) (faults.Resu
 
 // CountFaults counts the messages in a stream of faults. It returns 0 for a caller who may not read them.
 func CountFaults(c *Call, stream string) int64 {
-	v, coll, err := streamFor(c, stream, policy.Read)
+	v, coll, err := openStream(c, stream, policy.Read)
 	if err != nil {
 		return 0
 	}

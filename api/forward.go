@@ -23,7 +23,7 @@ type Routing struct {
 	Portable bool   // the operation can be sent to a member of its region: a location that may store the rows
 	From     string // the location that has forwarded it
 	Regional bool   // that location has chosen the region, so the request goes no further
-	Outsider bool   // that location is no member of the region
+	Outsider bool   // that location is not a member of the region
 }
 
 // remote specifies where a call must run instead of at this location.
@@ -32,8 +32,8 @@ type remote struct {
 	affinity  forwarding.Affinity
 }
 
-// route returns nil if a call may use the local copy of its fabric. It first
-// waits until that copy has everything that forwarded calls have returned.
+// route returns nil if a call may use the local copy of its fabric, after waiting until that copy has everything that forwarded calls have returned. Otherwise it
+// fails, and sets c.remote if the call can be forwarded.
 func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	c.forwarded, c.remote = e.Routing.Forwarded, nil
 	if !e.Data || s.forwarders == nil {
@@ -55,46 +55,46 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	if e.Routing.Forwardable && e.Idempotency != "" {
 		a.Key = c.Identity.Bearer() + "/" + e.Idempotency
 	}
-	for f.Remote(ctx, a) {
+	for f.MustForward(ctx, a) {
 		if e.Routing.Forwardable && ctx.Err() == nil {
 			c.remote = &remote{f, a}
 		}
 		if c.remote != nil || c.FabricName != SystemFabric {
-			return stillCopying(c, "this request cannot be forwarded")
+			return errStillCopying(c, "this request cannot be forwarded")
 		}
-		if err := pauseForSystem(ctx, s, c.Tenant); err != nil {
+		if err := sleepForSystemFabric(ctx, s, c.Tenant); err != nil {
 			return err
 		}
 	}
 	if l, err := parseLevel(e.Consistency); err == nil && !l.session {
 		return nil
 	}
-	return orNil(f.AwaitAnswered(ctx))
+	return orNil(f.AwaitForwardedReplies(ctx))
 }
 
-// stillCopying is the error for a request that must wait for the copy of its fabric.
-func stillCopying(c *Call, why string) *Error {
+// errStillCopying is the error for a request that must wait for the copy of its fabric.
+func errStillCopying(c *Call, why string) *Error {
 	return Fail(ReadOnly, "fabric %q is being copied to this location, and %s; repeat it later, or use the first location that GET /nearest lists", c.FabricName, why)
 }
 
-// forwardSlack is how long past the deadline this location waits for the reply
+// forwardGracePeriod is how long past the deadline this location waits for the reply
 // to a forwarded request, because the other location's error best explains the
 // timeout.
-const forwardSlack = 2 * time.Second
+const forwardGracePeriod = 2 * time.Second
 
 // forward runs the request at another location and writes the reply. If it neither fails nor sets r.forwarded, the request must start
 // again at this location.
 func (r *Request) forward() error {
 	c := r.Call
 	if !r.router().mayRelay() {
-		return stillCopying(c, "the request may concern a region that allows no forwarding")
+		return errStillCopying(c, "the request may concern a region that allows no forwarding")
 	}
 	encoded, err := r.Codec.Encode()
 	if err != nil {
 		return err
 	}
 	if len(encoded.Body) > forwarding.MaxRequest {
-		return stillCopying(c, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", forwarding.MaxRequest))
+		return errStillCopying(c, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", forwarding.MaxRequest))
 	}
 	ctx, cancel := r.forwardContext()
 	defer cancel()
@@ -105,7 +105,7 @@ func (r *Request) forward() error {
 		e.InDoubt = true
 		return e
 	case err != nil && !errors.Is(err, forwarding.ErrLocal):
-		return stillCopying(c, err.Error())
+		return errStillCopying(c, err.Error())
 	case reply != nil:
 		r.forwarded = true
 		r.Codec.WriteForwarded(reply)
@@ -115,12 +115,12 @@ func (r *Request) forward() error {
 
 func (r *Request) forwardContext() (context.Context, context.CancelFunc) {
 	if deadline, fixed := r.Codec.Context().Deadline(); fixed {
-		return context.WithDeadline(r.ctx, deadline.Add(forwardSlack))
+		return context.WithDeadline(r.ctx, deadline.Add(forwardGracePeriod))
 	}
-	return context.WithTimeout(r.ctx, r.service.limits.DeadlineMax+forwardSlack) // the operation scans a whole collection
+	return context.WithTimeout(r.ctx, r.service.limits.DeadlineMax+forwardGracePeriod) // the operation scans a whole collection
 }
 
-// Report adds to a forwarded reply what the call has seen, and the cursor or transaction that it has opened.
+// Report adds the call's version vector, and the cursor or transaction that it has opened, to the reply to a forwarded request.
 func Report(c *Call, reply *forwarding.Reply) { reply.Seen, reply.Lease = c.seen, c.opened }
 
 // effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides this location's local
@@ -151,7 +151,7 @@ func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
 // mayCreate keeps a forwarded call from creating a local collection or stream, which would be at the wrong location.
 func mayCreate(c *Call, local bool) error {
 	if local && c.forwarded {
-		return stillCopying(c, "a local collection or stream needs the copy")
+		return errStillCopying(c, "a local collection or stream needs the copy")
 	}
 	return nil
 }

@@ -23,8 +23,8 @@ type PartitionInfo struct {
 	ID    string                // its stored name; for the partition of one location's messages, Name is that location's name instead
 }
 
-// withGlobal adds the global subscriptions to a list of local ones: all of them if name is empty, otherwise the one of that name.
-func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, name string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
+// appendGlobalSubscriptions adds the global subscription of that name, or all if name is empty, to a list of local ones.
+func (s Streams) appendGlobalSubscriptions(c *Call, v *fabric.View, coll *fabric.Collection, name string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
 	add := func(g *partition.Subscription) error {
 		if g.Spec.Pipeline != "" && !readsWorker(c, g.Spec.Pipeline) {
 			return nil

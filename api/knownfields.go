@@ -8,8 +8,8 @@ import (
 
 // KnownFields samples the first documents of a collection, up to these bounds.
 const (
-	sampledDocuments = 20
-	sampledBytes     = 1 << 20
+	maxSampledDocuments = 20
+	maxSampledBytes     = 1 << 20
 )
 
 // KnownFields gives the top-level names in the collection's schema, its indexes and its first documents, so that the import can point out
@@ -48,11 +48,11 @@ func (r *ImportRequest) KnownFields(c *Call) []string {
 			}
 		}
 		documents, bytes = documents+1, bytes+len(d.Text)
-		return documents < sampledDocuments && bytes < sampledBytes
+		return documents < maxSampledDocuments && bytes < maxSampledBytes
 	})
 	if strings.EqualFold(r.PrimaryKey, "key") { // it becomes the _key, so it is not a typo
 		names[r.PrimaryKey] = true
 	}
-	delete(names, "_key") // of the primary index
+	delete(names, "_key") // added above by the primary index
 	return slices.Sorted(maps.Keys(names))
 }

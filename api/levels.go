@@ -18,8 +18,8 @@ type level struct {
 	explicit bool // the request names the level; it is not a default
 	strong   bool // reads see everything that was acknowledged before the request
 	session  bool // not older than what the session has seen
-	bounded  bool // not older than age
-	age      time.Duration
+	bounded  bool // not older than maxAge
+	maxAge   time.Duration
 	stable   bool // reads show only what every location has
 }
 
@@ -42,7 +42,7 @@ func parseLevel(text string) (level, error) {
 		if err != nil || age < time.Millisecond {
 			return level{}, Fail(BadParameter, "Selvedge-Consistency: %s; say how old the data may be, from 1ms on, as in bounded=500ms", quote(text))
 		}
-		return level{explicit: true, session: true, bounded: true, age: age}, nil
+		return level{explicit: true, session: true, bounded: true, maxAge: age}, nil
 	}
 	return level{}, Fail(BadParameter, "Selvedge-Consistency: %s; want eventual, session, bounded=500ms, stable or strong", quote(text))
 }
@@ -63,9 +63,9 @@ func (c *Call) parseCopies(text string) error {
 	return nil
 }
 
-// refuseCopies refuses a write to a local collection or stream that asks for copies at other locations. A function decides by itself
+// checkCopiesPossible refuses a write to a local collection or stream that asks for copies at other locations. A function decides by itself
 // what it keeps locally, so its writes are exempt.
-func refuseCopies(c *Call, collection string) error {
+func checkCopiesPossible(c *Call, collection string) error {
 	if c.copies < 2 || c.InFunction {
 		return nil
 	}
@@ -77,7 +77,7 @@ func refuseCopies(c *Call, collection string) error {
 
 // catchUp waits until the local copy of the fabric is fresh enough for a bounded read.
 func (s *Service) catchUp(ctx context.Context, c *Call, l level) error {
-	err := awaitLocations(ctx, s, c, replication.Want{Fresh: true, AgeMs: l.age.Milliseconds()})
+	err := awaitLocations(ctx, s, c, replication.Want{Fresh: true, AgeMs: l.maxAge.Milliseconds()})
 	var unmet *replication.Unmet
 	if !errors.As(err, &unmet) {
 		return err
@@ -86,7 +86,7 @@ func (s *Service) catchUp(ctx context.Context, c *Call, l level) error {
 	if unmet.AgeMs >= 0 {
 		known = fmt.Sprintf("is %s old", time.Duration(unmet.AgeMs)*time.Millisecond)
 	}
-	return replicationTimeout(err, "this location cannot show data that is at most %s old: what it has of %s %s", l.age, locationNames(unmet), known)
+	return replicationTimeout(err, "this location cannot show data that is at most %s old: what it has of %s %s", l.maxAge, locationNames(unmet), known)
 }
 
 // awaitLocations waits for other locations. While it waits, the request gives up its share of the processor.
@@ -95,8 +95,8 @@ func awaitLocations(ctx context.Context, s *Service, c *Call, want replication.W
 	return err
 }
 
-// needsOthers reports whether the reply has to wait for other locations.
-func (c *Call) needsOthers() bool {
+// needsOtherLocations reports whether the reply has to wait for other locations.
+func (c *Call) needsOtherLocations() bool {
 	return c.stable || c.copies > 1 || c.joined != nil || c.system != nil
 }
 
@@ -128,16 +128,16 @@ func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) erro
 	if c.copies < 2 || !wrote {
 		return nil
 	}
-	err = awaitLocations(ctx, s, c, replication.Want{Held: basisOf(c), Copies: c.copies})
+	err = awaitLocations(ctx, s, c, replication.Want{Held: durabilityVector(c), Copies: c.copies})
 	if errors.As(err, &unmet) {
 		return writeTimeout(c, err, "the write is committed and on disk here, but not yet at %d locations: waited for %s. It is not undone", c.copies, locationNames(unmet))
 	}
 	return err
 }
 
-// basisOf returns what must be on disk at other locations before a write is acknowledged. A retry, or a write that changes nothing, has no log
-// entry of its own and may depend on any earlier one. Entries from other locations already have two copies.
-func basisOf(c *Call) clock.Vector {
+// durabilityVector returns what other locations must have on disk before a write is acknowledged. A retry or a no-op write has no log entry of its own and may
+// depend on any earlier one. Remote entries already have two copies.
+func durabilityVector(c *Call) clock.Vector {
 	all := c.seen.Max(c.Fabric.Seen())
 	if c.copies > 2 {
 		return all.Max(c.replayed)
@@ -152,9 +152,9 @@ const repeatCommitHelp = "Repeat PUT /transaction/ID: a transaction is committed
 // writeTimeout is the timeout error for a write that is committed. It says how to wait longer.
 func writeTimeout(c *Call, cause error, format string, args ...any) error {
 	if c.commits {
-		return AsError(replicationTimeout(cause, format+"; to wait on, repeat the commit", args...)).WithHelp(repeatCommitHelp)
+		return AsError(replicationTimeout(cause, format+"; to keep waiting, repeat the commit", args...)).WithHelp(repeatCommitHelp)
 	}
-	return replicationTimeout(cause, format+"; to wait on, repeat it with the same Idempotency-Key", args...)
+	return replicationTimeout(cause, format+"; to keep waiting, repeat it with the same Idempotency-Key", args...)
 }
 
 func replicationTimeout(cause error, format string, args ...any) error {

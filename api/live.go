@@ -29,7 +29,7 @@ func Live(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.
 		return nil, Fail(BadParameter, "every is %s, the minimum is 1s; changes of the data are reported without it", every)
 	}
 	r.Options.Stream, r.Options.Count = true, false
-	caller := &liveCaller{service: s, call: c, open: ctx, rights: c.Rights, request: *r, usesIdentity: strings.Contains(strings.ToUpper(r.Text), "CURRENT_")}
+	caller := &liveCaller{service: s, call: c, callerCtx: ctx, rights: c.Rights, request: *r, usesIdentity: strings.Contains(strings.ToUpper(r.Text), "CURRENT_")}
 	return s.live.Open(ctx, s.clock, caller, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options, Every: every}), nil
 }
 
@@ -37,7 +37,7 @@ func Live(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.
 type liveCaller struct {
 	service      *Service
 	call         *Call
-	open         context.Context // ends when the caller leaves
+	callerCtx    context.Context // ends when the caller leaves
 	rights       *policy.Rights  // with the attributes that roles look up in collections, as of the last Refresh
 	request      QueryRequest
 	usesIdentity bool // the query may call a function such as CURRENT_USER
@@ -65,7 +65,7 @@ func (l *liveCaller) SeesAll(collection string) bool {
 	return l.call.Rights == nil || l.call.Rights.Collection(collection).SeesAll()
 }
 
-func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row func(text []byte) error) (int64, error) {
+func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), onRow func(text []byte) error) (int64, error) {
 	s := l.service
 	call := *l.call // the call itself is long-lived, and so holds no share of the processor
 	defer l.call.work.BeginPart(ctx, &call.work)()
@@ -75,7 +75,7 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 		if write {
 			return Fail(BadParameter, "a live query only reads, this one writes to %s", quote(collection))
 		}
-		reads(collection)
+		onRead(collection)
 		return cmp.Or(call.reach(collection, false), l.checkScope(collection))
 	}))
 	if err != nil {
@@ -88,7 +88,7 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 			return 0, s.failedQuery(ctx, &call, nil, err)
 		}
 		if n > 0 {
-			err = row(text)
+			err = onRow(text)
 		}
 		if err != nil || n == 0 || !more {
 			stats := run.Stats()
@@ -99,7 +99,7 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 
 // checkScope refuses a collection whose changes are in another log: the parent fabric and each of its regions have their own.
 func (l *liveCaller) checkScope(collection string) error {
-	global, err := scope.Locate(l.call.Fabric, collection)
+	global, err := scope.IsInParent(l.call.Fabric, collection)
 	if global {
 		return Fail(WrongScope, "%s is global, and a live query follows one scope: open another one without a region", quote(collection))
 	}
@@ -107,13 +107,13 @@ func (l *liveCaller) checkScope(collection string) error {
 }
 
 func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
-	open, budget := l.open, l.call.work.Budget
+	callerCtx, budget := l.callerCtx, l.call.work.Budget
 	s, rights, tenant := l.service, l.rights, l.call.Tenant
 	return circuitrunner.Env{Engine: s.queries, Area: l.call.area(),
 			Show: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
 			Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
 				w := &metering.Work{}
-				if s.tenants.BeginBackground(ctx, w, tenant); open.Err() == nil { // the incremental query may outlive the caller that began it
+				if s.tenants.BeginBackground(ctx, w, tenant); callerCtx.Err() == nil { // the incremental query may outlive the caller that began it
 					w.Budget = budget
 				}
 				return w.Turn(false), func(charged time.Duration) {

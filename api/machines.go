@@ -25,14 +25,14 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	} else if err := s.identify(ctx, c, e); err != nil {
 		return r.deferToOwner(err)
 	}
-	if router := r.router(); router.applies() {
+	if router := r.router(); router.needsRouting() {
 		if err := router.chooseOnMachine(ctx, needsFabric); err != nil {
 			return err
 		}
 		ctx, needsFabric = r.context(), false // reading the body renews the deadline
 	}
 	c.FabricName = e.scopeName()
-	need := r.need()
+	need := r.routingNeed()
 	if err := r.enterRoute(need); err != nil {
 		return err
 	}
@@ -44,8 +44,8 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	} else {
 		err = s.openFabric(ctx, c, e)
 	}
-	if c.followed && (err != nil || !r.fitsFollowed() || s.SubjectLimits.hasLimits(ctx, c)) {
-		r.Detour = &routing.Elsewhere{Machine: r.Visit.Machine}
+	if c.followed && (err != nil || !r.canUseFollowedCopy() || s.SubjectLimits.hasLimits(ctx, c)) {
+		r.Detour = &routing.WrongMachineError{Machine: r.Visit.Machine}
 		return r.Detour
 	}
 	if r.Operation.Machine == operation.OnOwnerRecalling {
@@ -79,7 +79,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 // deferToOwner sends a refused request to the owner machine, which counts the failed logins of the whole location.
 func (r *Request) deferToOwner(err error) error {
 	if r.Visit != nil && r.service.Routes.Follower() && !routing.IsViaOwner(r.ctx) {
-		r.Detour = &routing.Elsewhere{Machine: routing.Owner}
+		r.Detour = &routing.WrongMachineError{Machine: routing.Owner}
 	}
 	return err
 }
@@ -92,7 +92,7 @@ func (r *Request) enterRoute(need routing.Need) error {
 	return r.Detour
 }
 
-func (r *Request) need() routing.Need {
+func (r *Request) routingNeed() routing.Need {
 	e := r.Envelope
 	switch r.Operation.Machine {
 	case operation.OnOwner, operation.OnOwnerRecalling:
@@ -103,15 +103,15 @@ func (r *Request) need() routing.Need {
 		}
 		fallthrough
 	case operation.OnAnyMachine:
-		if r.Transaction == "" && r.Placement == nil && e.Durability == "" && !e.Routing.Forwarded && waitsForNoLocation(e.Consistency) {
+		if r.Transaction == "" && r.Placement == nil && e.Durability == "" && !e.Routing.Forwarded && isLocalConsistency(e.Consistency) {
 			return routing.Contents
 		}
 	}
 	return routing.Running
 }
 
-// fitsFollowed reports whether a read-only copy can serve the request's collection or, for a query, the definitions of graphs and saved queries.
-func (r *Request) fitsFollowed() bool {
+// canUseFollowedCopy reports whether a read-only copy can serve the collection or, for a query, graphs and saved queries.
+func (r *Request) canUseFollowedCopy() bool {
 	f := r.Call.Fabric
 	if !r.Call.speculative {
 		coll, ok := f.Collection(r.Resource)
@@ -147,10 +147,10 @@ func (r *Request) acceptSpeculative() error {
 // abandonSpeculative leaves a query to the fabric's machine, which also reports its errors.
 func (r *Request) abandonSpeculative() {
 	r.service.tenants.End(&r.Call.work)
-	r.Detour = &routing.Elsewhere{Machine: r.Visit.Machine}
+	r.Detour = &routing.WrongMachineError{Machine: r.Visit.Machine}
 }
 
-func waitsForNoLocation(consistency string) bool {
+func isLocalConsistency(consistency string) bool {
 	return consistency == "" || consistency == "session" || consistency == "eventual"
 }
 
@@ -158,5 +158,5 @@ func waitsForNoLocation(consistency string) bool {
 // acknowledged before other machines have it.
 func readableWhenFollowed(coll *fabric.Collection) bool {
 	return coll.HoldsDocuments() && !coll.Derived && !coll.AllowAsync && !coll.Promises.Strong() &&
-		!strings.HasPrefix(coll.Name, "_") && waitsForNoLocation(coll.Extra[extraConsistency])
+		!strings.HasPrefix(coll.Name, "_") && isLocalConsistency(coll.Extra[extraConsistency])
 }

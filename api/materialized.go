@@ -23,8 +23,8 @@ type Upkeep = matview.State
 // maxMaterialized is how many materialized queries a fabric can have.
 const maxMaterialized = 64
 
-// buildWait is how long a request waits for rows to be built or dropped. The work continues after that.
-const buildWait = 2 * time.Second
+// viewBuildTimeout is how long a request waits for rows to be built or dropped. The work continues after that.
+const viewBuildTimeout = 2 * time.Second
 
 // UpkeepTurn waits until background work may use a processor core. The tenant pays
 // for it as for a request. The returned function ends the work; its argument is the time that is already charged.
@@ -62,7 +62,7 @@ func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) 
 		return CollectionInfo{}, AsError(err)
 	}
 	defer unlock()
-	if _, exists := c.Fabric.Collection(r.Name); exists || matview.Definitions(c.Fabric)[r.Name].Query != "" { // the collection comes later
+	if _, exists := c.Fabric.Collection(r.Name); exists || matview.Definitions(c.Fabric)[r.Name].Query != "" { // the collection is created after the definition
 		return CollectionInfo{}, Fail(CollectionExists, "%s", quote(r.Name))
 	}
 	if len(matview.Definitions(c.Fabric)) >= maxMaterialized {
@@ -89,7 +89,7 @@ func (r *CollectionRequest) checkViewOptions() error {
 	return nil
 }
 
-// defineView checks and stores a query, and waits up to buildWait for its rows.
+// defineView checks and stores a query, and waits up to viewBuildTimeout for its rows.
 func defineView(ctx context.Context, s *Service, c *Call, name, text string) (CollectionInfo, error) {
 	views := viewsOf(s, c)
 	if views == nil {
@@ -98,7 +98,7 @@ func defineView(ctx context.Context, s *Service, c *Call, name, text string) (Co
 	if err := checkViewQuery(ctx, s, c, name, text); err != nil {
 		return CollectionInfo{}, err
 	}
-	placement, err := matview.Place(c.Fabric, text)
+	placement, err := matview.PlacementOf(c.Fabric, text)
 	if err != nil {
 		return CollectionInfo{}, Fail(BadParameter, "materialized: %v", err)
 	}
@@ -112,12 +112,12 @@ func defineView(ctx context.Context, s *Service, c *Call, name, text string) (Co
 	return s.Collection(ctx, c, name)
 }
 
-// waitBriefly waits up to buildWait for background work. Reaching that limit is not an error.
+// waitBriefly waits up to viewBuildTimeout for background work. Reaching that limit is not an error.
 func waitBriefly(ctx context.Context, c *Call, wait func(context.Context) error) (err error) {
-	waitCtx, cancel := context.WithTimeout(ctx, buildWait)
+	waitCtx, cancel := context.WithTimeout(ctx, viewBuildTimeout)
 	defer cancel()
 	c.work.Wait(ctx, func() { err = wait(waitCtx) })
-	if err != nil && ctx.Err() == nil { // only buildWait has passed
+	if err != nil && ctx.Err() == nil { // only viewBuildTimeout has expired
 		return nil
 	}
 	return orNil(err)
@@ -160,9 +160,9 @@ func checkDynamicReads(c *Call, plan *materialized.Plan) error {
 	return nil
 }
 
-// seesViewSources reports whether the caller may read all that a materialized query reads. Only then may it see the text and
+// canReadViewSources reports whether the caller may read all that a materialized query reads. Only then may it see the text and
 // the errors of the query, which show names, constants and keys of the sources.
-func seesViewSources(c *Call, text string) bool {
+func canReadViewSources(c *Call, text string) bool {
 	if c.Rights == nil {
 		return true
 	}
@@ -207,7 +207,7 @@ func checkNoViewReads(f *fabric.Fabric, collection string) error {
 	return nil
 }
 
-// dropView drops a materialized query at all locations, and waits up to buildWait until its rows are gone here.
+// dropView drops a materialized query at all locations, and waits up to viewBuildTimeout until its local rows are deleted.
 func dropView(ctx context.Context, s *Service, c *Call, name string) error {
 	if err := matview.Drop(ctx, c.Fabric, name); err != nil {
 		return AsError(err)
@@ -251,11 +251,11 @@ func addViewState(s *Service, c *Call, info *CollectionInfo) {
 	}
 }
 
-// staleRowsWait is how long a read without a session token waits for a materialized query to catch up.
-const staleRowsWait = time.Second
+// viewCatchUpTimeout is how long a read without a session token waits for a materialized query to catch up.
+const viewCatchUpTimeout = time.Second
 
-// awaitViews waits until the named materialized queries include all that this location had at the time of the call. A read
-// without a session token waits at most staleRowsWait, and then gets the rows as they are.
+// awaitViews waits until the named materialized queries include all that this location had at the time of the call. A read without a session token waits at most
+// viewCatchUpTimeout, and then gets stale rows.
 func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error {
 	views := viewsOf(s, c)
 	if len(names) == 0 || views == nil {
@@ -263,7 +263,7 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error 
 	}
 	waitCtx, cancel := ctx, func() {}
 	if len(c.seen) == 0 {
-		waitCtx, cancel = context.WithTimeout(ctx, staleRowsWait)
+		waitCtx, cancel = context.WithTimeout(ctx, viewCatchUpTimeout)
 	}
 	defer cancel()
 	var err error
@@ -277,16 +277,16 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error 
 	return orNil(err)
 }
 
-// awaitsRows reports whether the caller waits for materialized queries to catch up.
-func awaitsRows(c *Call) bool { return c.level.session && c.joined == nil }
+// waitsForViews reports whether the caller waits for materialized queries to catch up.
+func waitsForViews(c *Call) bool { return c.level.session && c.joined == nil }
 
 // staleView returns name in a list if it is a materialized query that the caller has to wait for.
 func staleView(s *Service, c *Call, name string) []string {
-	if !awaitsRows(c) {
+	if !waitsForViews(c) {
 		return nil
 	}
 	if coll, ok := c.Fabric.Collection(name); ok && coll.Derived || !ok && c.Fabric.Scope.Region != "" { // a region may not have created it yet
-		if views := viewsOf(s, c); views != nil && views.Behind(name) {
+		if views := viewsOf(s, c); views != nil && views.IsBehind(name) {
 			return []string{name}
 		}
 	}
@@ -295,7 +295,7 @@ func staleView(s *Service, c *Call, name string) []string {
 
 // staleViews is staleView for all materialized queries of the fabric.
 func staleViews(s *Service, c *Call) []string {
-	if !awaitsRows(c) {
+	if !waitsForViews(c) {
 		return nil
 	}
 	if _, exists := c.Fabric.Collection(matview.Catalogue); exists || c.Fabric.Scope.Region != "" {

@@ -9,8 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// follower is the source of a feed: changes in the order of local application or, at the consistency level stable
-// (only writes that every location has), in the order that all locations share.
+// follower is the source of a change feed. It yields changes in the order in which this location applied them or, at the consistency level stable, in the order that all locations share.
 type follower interface {
 	Next(ctx context.Context) (fabric.Message, error)
 }

@@ -18,11 +18,11 @@ func FailFast(ctx context.Context) context.Context { return fabric.FailFast(ctx)
 // callers look up the homes again after each wait, and then wait for the
 // successor.
 func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) error {
-	waitCtx, stop := c.Fabric.Promises().WhileHomesAnswer(ctx, d.homes)
+	waitCtx, stop := c.Fabric.Promises().WithHomesReachable(ctx, d.homes)
 	defer stop()
 	var err error
 	c.work.Wait(ctx, func() {
-		err = s.planet.Await(waitCtx, c.Tenant, c.FabricName, replication.Want{Fresh: true, Now: true, Of: d.homes, Whole: d.whole})
+		err = s.planet.Await(waitCtx, c.Tenant, c.FabricName, replication.Want{Fresh: true, Now: true, Of: d.homes, Whole: d.includesNonStrong})
 	})
 	var unmet *replication.Unmet
 	switch cause := context.Cause(waitCtx); {
@@ -38,16 +38,16 @@ func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) er
 		"Selvedge-Consistency: session shows what is here", quote(d.collection), locationNames(unmet))
 }
 
-// Synchronize waits until all locations have the writes of this one, and this one has theirs. If some do not answer, silent names them.
-func (s *Service) Synchronize(ctx context.Context, c *Call) (silent string, err error) {
-	ctx, stop := c.Fabric.Promises().WhileHomesAnswer(FailFast(ctx), nil)
+// Synchronize waits until all locations have this one's writes, and it has theirs. unreachable names those that do not answer.
+func (s *Service) Synchronize(ctx context.Context, c *Call) (unreachable string, err error) {
+	ctx, stop := c.Fabric.Promises().WithHomesReachable(FailFast(ctx), nil)
 	defer stop()
 	err = awaitLocations(ctx, s, c, replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere})
 	if err == nil {
 		err = awaitLocations(ctx, s, c, replication.Want{Fresh: true, Now: true})
 	}
 	if unmet := (*replication.Unmet)(nil); errors.As(err, &unmet) {
-		silent = locationNames(unmet)
+		unreachable = locationNames(unmet)
 	}
-	return silent, orNil(err)
+	return unreachable, orNil(err)
 }

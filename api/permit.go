@@ -48,7 +48,7 @@ func (r *Request) authorize(op *operation.Spec, resource string) error {
 	}
 	right := roleRights[op.Right]
 	switch {
-	case !rights.Operation(op.ID):
+	case !rights.AllowsOperation(op.ID):
 		return Fail(Forbidden, "a role of the caller denies the operation %s", op.ID)
 	case op.Scope == operation.OfTenant && right != 0:
 		return Fail(Forbidden, "the right to the whole tenant is missing: roles or access levels limit the caller to some fabrics")
@@ -62,13 +62,13 @@ func (r *Request) authorize(op *operation.Spec, resource string) error {
 	if err := c.may(resource, right); err != nil {
 		return err
 	}
-	if op.Partial || op.Publishes && Publishes(c, resource) {
+	if op.FineGrainedAccess || op.PublishOnly && CanPublish(c, resource) {
 		return nil
 	}
 	return requireUnrestricted(c, resource)
 }
 
-// may refuses a caller who lacks a right to a collection.
+// may returns an error if the caller lacks a right to a collection. Without any right, the error is CollectionNotFound.
 func (c *Call) may(collection string, right policy.Right) error {
 	if c.Rights == nil {
 		return nil
@@ -102,7 +102,7 @@ func (c *Call) describeCollection(coll *fabric.Collection) CollectionInfo {
 	visible := *coll
 	visible.Promises.Reference = slices.DeleteFunc(slices.Clone(coll.Promises.Reference), func(r schema.Reference) bool { return !c.exists(r.Collection) })
 	info := infoOf(&visible)
-	if coll.Derived && !seesViewSources(c, info.Materialized) {
+	if coll.Derived && !canReadViewSources(c, info.Materialized) {
 		info.Materialized = redactedViewText
 	}
 	if !c.Rights.Collection(coll.Name).SeesAll() {
@@ -138,17 +138,17 @@ func (s *Service) CheckRightsUnchanged(c *Call) error {
 		return AsError(err)
 	}
 	if current = effectiveRights(c, current); current != c.Rights && current.RolesFingerprint() != c.Rights.RolesFingerprint() {
-		return rightsChanged()
+		return errRightsChanged()
 	}
 	if c.mqtt {
 		if current, err = c.Rights.Current(); err == nil && !c.Rights.SameTopics(current) {
-			return rightsChanged()
+			return errRightsChanged()
 		}
 	}
 	return orNil(err)
 }
 
-func rightsChanged() error {
+func errRightsChanged() error {
 	return Fail(Forbidden, "the rights of the caller have changed: repeat the request")
 }
 
@@ -180,7 +180,7 @@ func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error 
 		return Fail(Unauthorized, "the credential now belongs to another user: sign in again")
 	}
 	if call.Rights.RolesFingerprint() != c.Rights.RolesFingerprint() || e.MQTT && !c.Rights.SameTopics(call.Rights) {
-		return rightsChanged()
+		return errRightsChanged()
 	}
 	if (call.Fabric != c.Fabric || call.parent != c.parent) && c.Rights.Memberships() != nil && !e.MQTT { // bound to the old fabric; MQTT has its own error
 		return Fail(ShuttingDown, "the fabric was opened again: repeat the request")
@@ -273,7 +273,7 @@ func (j *joined) view() rows.Transaction {
 // commitAsCaller commits a transaction within the caller's rights, and charges the tenant for it.
 func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transaction) (fabric.Receipt, error) {
 	for i := range t.Messages {
-		if err := refuseCopies(c, t.Messages[i].Stream); err != nil {
+		if err := checkCopiesPossible(c, t.Messages[i].Stream); err != nil {
 			return fabric.Receipt{}, err
 		}
 	}
@@ -304,7 +304,7 @@ func (c *Call) commitMetered(ctx context.Context, t fabric.Transaction) (fabric.
 		t.Turn = c.work.Tenant
 	}
 	receipt, err := c.Fabric.Commit(ctx, t)
-	c.work.Exclude(c.work.Now() - began - time.Duration(len(t.Writes)+len(t.Points)+len(t.Messages))*writeWork)
+	c.work.Exclude(c.work.Now() - began - time.Duration(len(t.Writes)+len(t.Points)+len(t.Messages))*writeCPUEstimate)
 	if err != nil {
 		return receipt, c.RedactError(err)
 	}

@@ -47,16 +47,16 @@ func (d Declarations) awaitIndex(ctx context.Context, c *Call, name string, x *I
 
 // describe fills in the states that regions report. Without it, a placed collection has pending promises and unfilled indexes.
 func (d Declarations) describe(ctx context.Context, c *Call, v *fabric.View, infos []CollectionInfo) {
-	var asked []*fabric.Collection
+	var placedCollections []*fabric.Collection
 	for i := range infos {
 		if coll, ok := v.Collection(infos[i].Name); ok && coll.DefinitionOnly() && len(infos[i].Promised.States)+len(coll.Indexes) > 0 {
-			asked = append(asked, coll)
+			placedCollections = append(placedCollections, coll)
 		}
 	}
-	if asked == nil {
+	if placedCollections == nil {
 		return
 	}
-	states := d.regions.Describe(ctx, d.parent(c), asked)
+	states := d.regions.Describe(ctx, d.parent(c), placedCollections)
 	for i := range infos {
 		info := &infos[i]
 		state, ok := states[info.Name]

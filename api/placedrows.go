@@ -54,23 +54,23 @@ func (p *PlacedRows) MayStore() bool {
 // Admit fails if the call would take rows outside the region's locations, and the region's policy forbids that.
 func (p *PlacedRows) Admit(name string) error {
 	info, err := p.resolver.Find(name)
-	if err == nil && p.scopes.leaves(p.call, info) && info.Outside != region.Forward {
-		return p.scopes.Outside(p.call, info)
+	if err == nil && p.scopes.leavesRegion(p.call, info) && info.Outside != region.Forward {
+		return p.scopes.OutsideError(p.call, info)
 	}
 	return err
 }
 
-// LeaveLevelsToRegions turns off the consistency and durability waits in the parent fabric. Each part of the request waits in its own region.
-func (p *PlacedRows) LeaveLevelsToRegions() {
+// DelegateWaitsToRegions turns off the parent's consistency and durability waits. Each part of the request waits in its region.
+func (p *PlacedRows) DelegateWaitsToRegions() {
 	p.call.stable, p.call.copies, p.call.newest = false, 0, true
 }
 
-// CheckKeyValues fails unless the collection has key-values.
+// CheckKeyValues fails unless this is a key-value collection.
 func (p *PlacedRows) CheckKeyValues() error { return p.call.keyValue(p.Name) }
 
 // RegionOfKey returns the region of a stored row.
 func (p *PlacedRows) RegionOfKey(key string) (string, error) {
-	return p.resolver.Existing(p.Placement, key)
+	return p.resolver.OfExistingRow(p.Placement, key)
 }
 
 // RegionOfMessage returns the region of a new message.
@@ -87,10 +87,10 @@ func (p *PlacedRows) RegionOfItem(op Op, item value.Value) (string, error) {
 	case op != OpInsert:
 		return p.RegionOfKey(key)
 	case p.Keyless:
-		placing, _ := item.Get(p.Placement.Field())
-		return p.resolver.OfValue(p.Placement, placing)
+		placementValue, _ := item.Get(p.Placement.Field())
+		return p.resolver.OfValue(p.Placement, placementValue)
 	}
-	return p.resolver.New(p.Placement, key, item)
+	return p.resolver.OfNewRow(p.Placement, key, item)
 }
 
 // List is Service.List in a region. It returns nil unless this machine runs the region and has a complete copy.
@@ -121,7 +121,7 @@ func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing
 // publishMethod carries the messages of WebSockets and MQTT connections to their region.
 const publishMethod = "publish"
 
-// regionalMessage is a Publication between locations.
+// regionalMessage is the wire form of a Publication between locations.
 type regionalMessage struct {
 	Stream, Key         string
 	Properties, Payload []byte
@@ -137,7 +137,7 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 	if err := StreamsOf(s).MayPublish(c, p.Name); err != nil {
 		return nil, err
 	}
-	if c.needsOthers() {
+	if c.needsOtherLocations() {
 		return nil, Fail(WrongScope, "durability and consistency levels apply to one region: connect to a member with ?region=NAME")
 	}
 	target, messages := "", make([]regionalMessage, len(list))
@@ -169,7 +169,7 @@ func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte,
 		return nil, err
 	}
 	if in.Outsider && info.Outside != region.Forward {
-		return nil, s.Outside(c, info)
+		return nil, s.OutsideError(c, info)
 	}
 	var sent []regionalMessage
 	if gob.NewDecoder(bytes.NewReader(in.Body)).Decode(&sent) != nil || len(sent) == 0 {

@@ -27,17 +27,17 @@ func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLi
 	return out
 }
 
-// limitUse returns a tenant's current use of each limit.
-func limitUse(s *Service, tenant string) []LimitUse {
+// limitUsage returns a tenant's current use of each limit.
+func limitUsage(s *Service, tenant string) []LimitUsage {
 	spent, limit := s.tenants.SpentBy(tenant), s.tenants.LimitsOf(tenant)
 	if spent.StoredBytes == 0 { // it has not been measured since the start
-		spent.StoredBytes = storedBy(s.planet, tenant)
+		spent.StoredBytes = estimateStoredBytes(s.planet, tenant)
 	}
 	used := TenantLimits{StoredBytes: spent.StoredBytes, RequestsPerMinute: spent.Requests, ProcessorPerMinute: spent.ProcessorMs, Streams: spent.Streams,
-		EgressPerDay: spent.Egress, Fabrics: fabricsOf(s.planet, tenant), Collections: largestFabric(s.planet, tenant)}
-	var out []LimitUse
+		EgressPerDay: spent.Egress, Fabrics: fabricsOf(s.planet, tenant), Collections: maxCollectionCount(s.planet, tenant)}
+	var out []LimitUsage
 	for _, l := range metering.All() {
-		out = append(out, LimitUse{l.Name, l.Unit, *l.Of(&used), *l.Of(&limit)})
+		out = append(out, LimitUsage{l.Name, l.Unit, *l.Of(&used), *l.Of(&limit)})
 	}
 	return out
 }
@@ -53,8 +53,8 @@ func fabricsOf(fabrics Fabrics, tenant string) (n int64) {
 	return n
 }
 
-// largestFabric counts the collections of the tenant's fabric that has the most.
-func largestFabric(fabrics Fabrics, tenant string) (largest int64) {
+// maxCollectionCount counts the collections of the tenant's fabric that has the most.
+func maxCollectionCount(fabrics Fabrics, tenant string) (largest int64) {
 	for _, listed := range fabrics.ListFabrics(tenant) {
 		if f, err := fabrics.Fabric(tenant, listed.Name); err == nil { // an error means that it was dropped after the listing
 			largest = max(largest, collectionsOf(f))

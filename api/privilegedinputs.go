@@ -13,16 +13,14 @@ import (
 
 // Functions and pipelines can have more rights than a caller. These checks keep a caller from steering them through their streams or saved queries.
 
-// mayRequest refuses callers who publish to the stream of outgoing HTTP requests of a function
-// with secrets, unless they administer the fabric: a request can refer to the
-// secrets, and is sent with their values. The outboxes of pipelines and the
-// timers of functions have their own rules.
+// mayRequest refuses callers who publish to the stream of outgoing HTTP requests of a function with secrets, unless they administer the fabric: a request can
+// refer to the secrets, and is sent with their values. It also applies the rules for the outboxes of pipelines and the timers of functions.
 func mayRequest(c *Call, stream string) error {
 	if name, ok := pipelinerunner.OwnerOf(stream); ok {
-		return mayCallSinks(c, name, stream)
+		return checkOutboxPublish(c, name, stream)
 	}
 	if name, ok := strings.CutSuffix(stream, trigger.TimersSuffix); ok {
-		return mayFireTimers(c, name)
+		return checkTimerPublish(c, name)
 	}
 	name, ok := strings.CutSuffix(stream, trigger.RequestsSuffix)
 	if !ok || c.RequireAdmin() == nil {
@@ -43,7 +41,7 @@ func checkFunctionLookup(name, stream string, err error) error {
 	switch {
 	case errors.Is(err, function.ErrNotFound):
 		return nil
-	case errors.Is(err, function.ErrVersion):
+	case errors.Is(err, function.ErrVersionNotFound):
 		return Fail(Forbidden, "cannot check the right to publish to %s: the active version of the function %s is missing; deploy it again", quote(stream), quote(name))
 	}
 	return AsError(err)
@@ -53,7 +51,7 @@ func checkFunctionLookup(name, stream string, err error) error {
 // or a tick of its schedule. An administrator may publish one to retry a failed
 // message. A function may not, because its caller could choose the message.
 func checkTriggerForm(c *Call, stream string, m *StreamMessage) error {
-	if !trigger.IsTimed(m.EventTime, !m.Properties.IsNull()) || c.RequireAdmin() == nil && !c.InFunction {
+	if !trigger.HasTimerForm(m.EventTime, !m.Properties.IsNull()) || c.RequireAdmin() == nil && !c.InFunction {
 		return nil
 	}
 	reserved := strings.HasSuffix(stream, trigger.TimersSuffix) && function.IsTimerID(m.Key, m.EventTime) // the function may not have reached this location yet
@@ -70,8 +68,8 @@ func checkTriggerForm(c *Call, stream string, m *StreamMessage) error {
 	return Fail(Forbidden, "a function would take the message in %s for a timer or a time of its schedule, which only an administrator may publish: leave out eventTime", quote(stream))
 }
 
-// mayFireTimers refuses callers who publish to the timers of a function, unless they administer the fabric.
-func mayFireTimers(c *Call, name string) error {
+// checkTimerPublish refuses callers who publish to the timers of a function, unless they administer the fabric.
+func checkTimerPublish(c *Call, name string) error {
 	if _, used := c.Fabric.Collection(function.Timers); !used || c.RequireAdmin() == nil {
 		return nil
 	}
@@ -82,9 +80,9 @@ func mayFireTimers(c *Call, name string) error {
 		quote(name+trigger.TimersSuffix), quote(name), quote(c.FabricName))
 }
 
-// mayCallSinks refuses a caller who publishes to the outbox of a pipeline and does not administer the fabric. A message there runs a saved query with
-// all rights, or is sent with any method to any path of a sink's host. The same holds for the streams of its replies and of Kafka.
-func mayCallSinks(c *Call, name, stream string) error {
+// checkOutboxPublish lets only administrators of the fabric publish to a pipeline's outbox, reply or Kafka streams. A message in the outbox runs a saved query
+// with all rights, or is sent with any method to any path of a sink's host.
+func checkOutboxPublish(c *Call, name, stream string) error {
 	if c.RequireAdmin() == nil {
 		return nil
 	}

@@ -100,7 +100,7 @@ func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabr
 	if promises.Empty() {
 		return nil
 	}
-	if r.Unsynced && promises.Synced() {
+	if r.Unsynced && promises.RequiresSync() {
 		return Fail(BadParameter, "waitForSync is false: strong documents and unique values are acknowledged when they are on disk, so leave it out or send true")
 	}
 	if spec.Extra == nil {

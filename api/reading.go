@@ -32,19 +32,19 @@ func (s strongStore) Begin(ctx context.Context) (rows.Transaction, error) {
 // readRequirement is what a read must wait for before it opens its snapshot, in addition to the wait in Service.Begin. It comes
 // from the request's consistency level, or else from the collection's default.
 type readRequirement struct {
-	strong      bool           // the read must see every write that was acknowledged before the request
-	homes       []clock.Origin // the home (sole writing location) of each strong document that is read; nil for all locations
-	known       clock.Vector   // what this location had applied before the homes were looked up
-	whole       bool           // documents without a home must be as fresh as the home's snapshot
-	age         time.Duration  // the maximum lag of the local copy; 0 for any
-	homeMayMove bool           // another location may have become the home
-	collection  string         // for error messages
+	strong            bool           // the read must see every write that was acknowledged before the request
+	homes             []clock.Origin // the home (sole writing location) of each strong document that is read; nil for all locations
+	appliedBefore     clock.Vector   // what this location had applied before the homes were looked up
+	includesNonStrong bool           // documents without a home must be as fresh as the home's snapshot
+	maxAge            time.Duration  // the maximum lag of the local copy; 0 for any
+	homeMayMove       bool           // another location may have become the home
+	collection        string         // for error messages
 }
 
 // coveredBy reports whether a wait for other also satisfies d.
 func (d *readRequirement) coveredBy(other *readRequirement) bool {
-	return (!d.strong || other.strong && slices.Equal(d.homes, other.homes) && (other.whole || !d.whole)) &&
-		(d.age == 0 || other.age > 0 && other.age <= d.age)
+	return (!d.strong || other.strong && slices.Equal(d.homes, other.homes) && (other.includesNonStrong || !d.includesNonStrong)) &&
+		(d.maxAge == 0 || other.maxAge > 0 && other.maxAge <= d.maxAge)
 }
 
 // awaitReadable waits until this location can serve documents of a collection at the request's level: those with the given
@@ -92,7 +92,7 @@ func (c *Call) readRequirementOf(coll *fabric.Collection, keys []string) (readRe
 	l := c.level
 	if !l.explicit {
 		l = defaultLevel(coll, len(keys) > 0)
-		d.age, c.stable = l.age, c.stable || l.stable
+		d.maxAge, c.stable = l.maxAge, c.stable || l.stable
 	}
 	switch {
 	case !l.strong:
@@ -118,7 +118,7 @@ func isLocalOnly(coll *fabric.Collection) bool { return coll.Local && !coll.Deri
 // checkWriteLevel refuses a write at the level strong to a collection without homes, which another location could write
 // concurrently.
 func (c *Call) checkWriteLevel(collection string) error {
-	if err := refuseCopies(c, collection); err != nil || !c.level.strong {
+	if err := checkCopiesPossible(c, collection); err != nil || !c.level.strong {
 		return err
 	}
 	if coll, ok := c.Fabric.Collection(collection); ok && !coll.Promises.Strong() && !coll.Local {
@@ -168,8 +168,8 @@ func (s *Service) awaitAndRecheckRights(ctx context.Context, c *Call, d *readReq
 
 // awaitRequirement waits until this location satisfies d.
 func (s *Service) awaitRequirement(ctx context.Context, c *Call, d *readRequirement) error {
-	if d.age > 0 {
-		if err := s.catchUp(ctx, c, level{age: d.age}); err != nil {
+	if d.maxAge > 0 {
+		if err := s.catchUp(ctx, c, level{maxAge: d.maxAge}); err != nil {
 			return err
 		}
 	}
@@ -204,7 +204,7 @@ func (t *transaction) checkReadLevel(c *Call) error {
 // openTransaction opens the snapshot of a transaction, once this location is fresh enough for its level.
 func (s *Service) openTransaction(ctx context.Context, c *Call, t *transaction, maxBytes int) (*rowset.Transaction, error) {
 	names := slices.Sorted(maps.Keys(t.reads))
-	if t.newest = c.level.strong; t.newest && severalHomes(c, names) {
+	if t.newest = c.level.strong; t.newest && hasMultipleHomes(c, names) {
 		return beginMultiHome(ctx, s, c, t, names, maxBytes)
 	}
 	for q := newQueryReads(s, c); ; {
@@ -231,9 +231,9 @@ type queryReads struct {
 	service    *Service
 	staleViews []string // materialized queries that lagged when the request arrived, and were not waited for yet
 	call       *Call
-	names      []string // collections that it reads
+	names      []string // the collections that the query reads
 	satisfied  readRequirement
-	awaited    []string // strong collections that it found while it ran, and whose homes it has waited for
+	awaited    []string // strong collections that the query discovered at run time, and whose homes it has waited for
 }
 
 // newQueryReads must be called before the first snapshot: a materialized query that catches up later is still stale in that
@@ -324,8 +324,8 @@ func (q *queryReads) checkLateReadByKey(collection string) error {
 	return nil
 }
 
-// callsReader reports whether the text of a query may call a function that reads collections, such as DOCUMENT.
-func callsReader(text string) bool {
+// callsReadingFunction reports whether the text of a query may call a function that reads collections, such as DOCUMENT.
+func callsReadingFunction(text string) bool {
 	text = strings.ToUpper(text)
 	return slices.ContainsFunc(query.Functions(), func(f query.Function) bool { return f.Reads && strings.Contains(text, f.Name) })
 }
@@ -348,7 +348,7 @@ func (q *queryReads) await(ctx context.Context, stale *staleSnapshotError) error
 // may then have writes made elsewhere in between, but lack earlier writes of the home to another collection.
 func (q *queryReads) homeMoved() (bool, error) {
 	for _, name := range q.names {
-		if moved, err := q.call.Fabric.Promises().HomeMoved(name, q.satisfied.known); moved || err != nil {
+		if moved, err := q.call.Fabric.Promises().HomeMoved(name, q.satisfied.appliedBefore); moved || err != nil {
 			return moved, err
 		}
 	}
@@ -359,11 +359,11 @@ func (q *queryReads) homeMoved() (bool, error) {
 // define that point, so all strong collections among them must have the same home. The others are read as that location has
 // them.
 func (c *Call) snapshotRequirementOf(names []string) (readRequirement, error) {
-	all := readRequirement{known: c.Fabric.Core().VisibleVector()}
+	all := readRequirement{appliedBefore: c.Fabric.Core().VisibleVector()}
 	for _, name := range names {
 		coll, ok := c.Fabric.Collection(name)
 		if !ok || c.level.strong && !coll.Promises.Strong() && !isLocalOnly(coll) {
-			all.whole = true
+			all.includesNonStrong = true
 			continue
 		}
 		d, err := c.readRequirementOf(coll, nil)
@@ -377,15 +377,15 @@ func (c *Call) snapshotRequirementOf(names []string) (readRequirement, error) {
 		if d.strong {
 			all.strong, all.homeMayMove, all.homes, all.collection = true, all.homeMayMove || d.homeMayMove, d.homes, d.collection
 		}
-		if d.age > 0 && (all.age == 0 || d.age < all.age) {
-			all.age = d.age
+		if d.maxAge > 0 && (all.maxAge == 0 || d.maxAge < all.maxAge) {
+			all.maxAge = d.maxAge
 		}
 	}
 	if c.level.strong && !all.strong && len(names) > 0 {
 		return all, Fail(BadParameter, `Selvedge-Consistency: strong; %s is not strong, nor is anything else that is read: declare the collection "strong": {"home": "collection"}, `+
 			`or ask for bounded=500ms or stable`, quote(names[0]))
 	}
-	all.whole = all.whole && all.strong
+	all.includesNonStrong = all.includesNonStrong && all.strong
 	return all, nil
 }
 
@@ -394,12 +394,12 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 	checkAccess, streamed := r.Access, r.Options.Stream
 	q := &struct { // one allocation for all that the callbacks share
 		queryReads
-		mu      sync.Mutex // guards queryReads, because a query runs on several goroutines
-		planned bool       // once set, a read is of a collection that the plan did not name
-		unnamed bool       // the plan names no collection
+		mu             sync.Mutex // guards queryReads, because a query runs on several goroutines
+		planned        bool       // once set, a read is of a collection that the plan did not name
+		noPlannedReads bool       // the plan names no collection
 	}{queryReads: newQueryReads(s, c)}
 	r.Reads = func(names []string) error {
-		q.planned, q.unnamed = true, len(names) == 0
+		q.planned, q.noPlannedReads = true, len(names) == 0
 		return q.checkReads(names)
 	}
 	if checkAccess != nil {
@@ -419,7 +419,7 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 	for {
 		q.planned = false
 		run, err := s.queries.Start(ctx, r)
-		if err == nil && q.unnamed && streamed && callsReader(r.Text) {
+		if err == nil && q.noPlannedReads && streamed && callsReadingFunction(r.Text) {
 			if err = run.Prefetch(ctx, QueryBatch); err != nil { // until a row is sent, the query can start again
 				_ = run.Close() // Close only frees resources
 			}

@@ -33,28 +33,28 @@ func (q regionQueries) coordinator(ttl time.Duration) *scatter.Coordinator {
 	s, c := q.service, q.call
 	regions := slices.Clone(s.Scopes.list(c))
 	for i := range regions {
-		regions[i].Member = !s.Scopes.leaves(c, regions[i])
+		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
 	}
 	return &scatter.Coordinator{
 		Directory: s.Regions, Tenant: c.Tenant, Fabric: c.FabricName, Regions: regions, Only: c.onlyRegion, Clock: s.clock, TTL: ttl,
-		Caller:  func() []byte { return s.Scopes.Caller(c) },
-		Outside: func(info regional.Info) error { return s.Scopes.Outside(c, info) },
+		Caller:  func() []byte { return s.Scopes.EncodeCaller(c) },
+		Outside: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
 		Hides:   func(collection, field string) bool { return c.Rights.Collection(collection).Hides(value.Path{field}) },
 	}
 }
 
-// needed is false for the fabrics that have nothing to do with regions.
-func (q regionQueries) needed() bool {
+// involvesRegions reports whether the call runs in a region, names one, or uses a fabric with placed collections.
+func (q regionQueries) involvesRegions() bool {
 	c := q.call
 	return c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.Fabric.Schema().HasPlaced()
 }
 
 // start is Service.start for a query that may use placed collections, whose rows are stored in regions.
-func (q regionQueries) start(ctx context.Context, r *QueryRequest, asked query.Request) (*query.Execution, error) {
-	if !q.needed() {
-		return q.service.start(ctx, q.call, asked)
+func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query.Request) (*query.Execution, error) {
+	if !q.involvesRegions() {
+		return q.service.start(ctx, q.call, request)
 	}
-	s, c, final := q.service, q.call, asked
+	s, c, final := q.service, q.call, request
 	gather, err := q.prepare(ctx, r, &final)
 	if err != nil {
 		if e := AsError(err); e.Code == WrongScope && e.Region != "" { // the query restarts in that region, and is counted there
@@ -85,12 +85,12 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 	}
 }
 
-// prepare rewrites asked as the subquery of one region, or as the final part that merges the regions' rows. Only the latter has a Gather.
-func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, asked *query.Request) (*scatter.Gather, error) {
+// prepare rewrites request as one region's subquery, or as the final stage that merges their rows. Only the latter has a Gather.
+func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *query.Request) (*scatter.Gather, error) {
 	if r.member != nil {
-		return nil, r.member.Prepare(ctx, asked)
+		return nil, r.member.Prepare(ctx, request)
 	}
-	route, err := q.route(ctx, *asked, r.export)
+	route, err := q.route(ctx, *request, r.export)
 	switch {
 	case route == nil:
 		return nil, err
@@ -104,32 +104,32 @@ func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, asked *quer
 	work := &q.call.work
 	began := work.Now()
 	defer func() { work.Exclude(work.Now() - began) }() // the regions' locations charge their own time
-	return q.coordinator(r.TTL).Open(ctx, route.Plan, asked)
+	return q.coordinator(r.TTL).Open(ctx, route.Plan, request)
 }
 
 // maySpeculate reports whether a read replica may try a query; see package offload.
-func (q regionQueries) maySpeculate(ctx context.Context, asked query.Request) bool {
-	if !q.needed() {
+func (q regionQueries) maySpeculate(ctx context.Context, request query.Request) bool {
+	if !q.involvesRegions() {
 		return true
 	}
-	route, err := q.route(ctx, asked, false)
+	route, err := q.route(ctx, request, false)
 	return route == nil && err == nil
 }
 
-// explain also returns the regions that the query asks, or nil if it involves no region.
-func (q regionQueries) explain(ctx context.Context, asked query.Request, all bool) (_ *query.Explanation, _ []string, err error) {
+// explain returns the plan of a query and the regions that it reads, which are nil if it involves none.
+func (q regionQueries) explain(ctx context.Context, request query.Request, all bool) (_ *query.Explanation, _ []string, err error) {
 	var route *scatter.Route
 	if name := q.call.Fabric.Scope.Region; name != "" {
-		route, asked.Access = &scatter.Route{Home: name}, q.withinScope(asked.Access)
-	} else if q.needed() {
-		if route, err = q.route(ctx, asked, false); err != nil {
+		route, request.Access = &scatter.Route{Home: name}, q.withinScope(request.Access)
+	} else if q.involvesRegions() {
+		if route, err = q.route(ctx, request, false); err != nil {
 			return nil, nil, err
 		}
 	}
 	if route != nil {
-		return route.Explain(ctx, q.service.queries, asked, all)
+		return route.Explain(ctx, q.service.queries, request, all)
 	}
-	e, err := q.service.queries.Explain(ctx, asked, all)
+	e, err := q.service.queries.Explain(ctx, request, all)
 	return e, nil, err
 }
 
@@ -191,7 +191,7 @@ func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind val
 		return b, err
 	}
 	b, err = s.Query(ctx, c, &QueryRequest{Text: m.Text, Bind: bind, Options: m.Options, BatchSize: scatter.PageRows, TTL: m.TTL, worker: m.Worker, member: m})
-	if err == nil && c.needsOthers() {
+	if err == nil && c.needsOtherLocations() {
 		err = s.awaitDurability(ctx, c, false)
 	}
 	return b, err

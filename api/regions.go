@@ -51,8 +51,8 @@ func (r Regions) Get(name string) (regional.Info, error) {
 // URLs returns the addresses of the members of a listed region, the nearest first.
 func (r Regions) URLs(name string) []string { return r.Service.Regions.URLs(r.ref(name)) }
 
-// Public returns the fields by which locations outside a region may group its aggregates, in the collections that are visible to the caller.
-func (r Regions) Public(info *regional.Info) []string {
+// PublicFields returns the fields of visible collections by which locations outside a region may group its aggregates.
+func (r Regions) PublicFields(info *regional.Info) []string {
 	return slices.DeleteFunc(slices.Clone(info.Public), func(field string) bool {
 		collection, _, _ := strings.Cut(field, ".")
 		return !r.Call.exists(collection)
@@ -90,7 +90,7 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 	return orNil(admin.Create(ctx, r.ref(name), settings))
 }
 
-// check validates settings, and checks that the limits leave room for added new regions.
+// check validates settings, and checks that the limits allow the number of new regions in added.
 func (r Regions) check(settings regional.Change, added int) (regional.Admin, error) {
 	s := r.Service
 	if err := settings.Check(); err != nil {
@@ -167,7 +167,7 @@ func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 		return err
 	}
 	if !force && !r.Call.Fabric.Here() {
-		return stillCopying(r.Call, "its collections may need the region")
+		return errStillCopying(r.Call, "its collections may need the region")
 	}
 	for _, c := range r.Call.Fabric.Schema().All() {
 		if p := c.Placement; !force && p != nil && p.By == "" && p.Includes(name) {
@@ -205,7 +205,7 @@ func refuseRegion(name string) error {
 	return nil
 }
 
-// withRegions names the fabrics of a list, and those of their regions.
+// withRegions returns the names of the listed fabrics and of their regions' child fabrics.
 func withRegions(list []FabricInfo) (names []string) {
 	for _, f := range list {
 		names = append(append(names, f.Name), f.Regions...)

@@ -29,7 +29,7 @@ type Request struct {
 	Peer        string // the client's address, for the audit log
 	BodyBytes   int    // received before admission, which charges them to the tenant
 
-	Target Target // for the choice of a region
+	Target Target // used to choose a region
 	// Placement is set by the request path if the verb must split the request over the regions of Target.Collection.
 	Placement *region.Placement
 
@@ -39,22 +39,22 @@ type Request struct {
 
 	// Visit is set by a gateway that can forward the request to another machine of the location. The gateway must call its Leave after Do.
 	Visit *routing.Visit
-	// Detour is routing.ErrMoving or a *routing.Elsewhere if Do has not run the request. Nothing is then answered, counted or audited.
+	// Detour is routing.ErrMoving or a *routing.WrongMachineError if Do has not run the request. Nothing is then answered, counted or audited.
 	Detour error
 	// Replayable says that the gateway can forward the request even after its body was read. Otherwise a Detour leaves the body unread.
 	Replayable bool
 
-	service    *Service
-	ctx        context.Context // the context passed to Do; it has no deadline if there is a Codec
-	started    time.Duration
-	scope      scopeChoice
-	permit     ratelimit.Permit // of the end user or the public function
-	ticketed   bool             // the credential is a feed ticket: a short-lived token that only opens change feeds
-	ticketFor  string           // the feeds that the ticket covers
-	forwarded  bool             // another location has answered, and has written the audit entry
-	tentative  bool             // set by TryWrites: a refusal is not audited, because the gateway then repeats each write alone
-	unfinished bool             // Do has not returned, so a Close comes from a panic
-	auditedErr error            // of a nested operation, whose entry stands for the whole request
+	service       *Service
+	ctx           context.Context // the context passed to Do; it has no deadline if there is a Codec
+	started       time.Duration
+	scope         scopeChoice
+	permit        ratelimit.Permit // held against the rate limits of the end user or public function
+	hasFeedTicket bool             // the credential is a feed ticket: a short-lived token that only opens change feeds
+	ticketPurpose string           // the feeds that the ticket covers
+	forwarded     bool             // another location has answered, and has written the audit entry
+	tentative     bool             // set by TryWrites: a refusal is not audited, because the gateway then repeats each write alone
+	unfinished    bool             // Do has not returned, so a Close comes from a panic
+	auditedErr    error            // the error of a nested operation whose audit entry covers the whole request
 }
 
 // Verb is the work of a request. It runs once the caller is authorised and admitted.
@@ -69,7 +69,7 @@ type Codec interface {
 	ReadBody() error
 	// Context returns the context with the current deadline. Reading the body and the verb may renew it.
 	Context() context.Context
-	// Object returns the body, or null if that is no JSON object, and renews the deadline.
+	// Object returns the body, or null if it is not a JSON object, and renews the deadline.
 	Object() (value.Value, error)
 	// Encode returns the whole request for another location, and renews the deadline.
 	Encode() (*forwarding.Request, error)
@@ -90,14 +90,14 @@ func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
 	defer func() { r.Close(err) }()
 	r.unfinished = true
-	err = r.answer(verb)
+	err = r.execute(verb)
 	r.unfinished = false
 	return err
 }
 
-func (r *Request) answer(verb Verb) error {
+func (r *Request) execute(verb Verb) error {
 	err := r.runOrForward(verb)
-	if err != nil && r.Detour == nil && r.router().redirects(err) {
+	if err != nil && r.Detour == nil && r.router().prepareRedirect(err) {
 		err = r.runOrForward(verb)
 	}
 	if err == nil || r.Detour != nil {
@@ -132,7 +132,7 @@ func (r *Request) runOrForward(verb Verb) error {
 // even if Open fails.
 func (s *Service) Open(ctx context.Context, r *Request) error {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
-	return r.enter()
+	return r.preflight()
 }
 
 // Close releases what the request holds and writes its audit entry. The error says why the request ended.
@@ -211,7 +211,7 @@ func (r *Request) context() context.Context {
 }
 
 func (r *Request) run(verb Verb) error {
-	if err := r.enter(); err != nil {
+	if err := r.preflight(); err != nil {
 		return err
 	}
 	if err := r.router().runVerb(verb); err != nil || r.Codec != nil {
@@ -220,8 +220,8 @@ func (r *Request) run(verb Verb) error {
 	return r.Confirm(r.ctx, !r.Operation.ReadOnly())
 }
 
-// enter does the checks before the verb. Their order decides which error a client gets, so it is part of the public interface.
-func (r *Request) enter() error {
+// preflight runs the checks before the verb. Their order decides which error a client gets, so it is part of the public interface.
+func (r *Request) preflight() error {
 	op := r.Operation
 	if op.Right == operation.Public {
 		return nil
@@ -277,7 +277,7 @@ func (r *Request) authenticate() error {
 	}
 	r.Envelope.Data, r.Envelope.metrics = r.Operation.Data, r.Operation.Metrics
 	err := r.identifyAndOpen()
-	if err == nil && r.Operation.Fabric && r.Envelope.Session != "" && !r.scope.chosen && r.router().applies() {
+	if err == nil && r.Operation.Fabric && r.Envelope.Session != "" && !r.scope.chosen && r.router().needsRouting() {
 		// The fabric's first region arrived during the wait for the session, so the request must be routed again.
 		if *r.Call = (Call{}); r.Visit != nil {
 			r.Visit.Leave()
@@ -295,7 +295,7 @@ func (r *Request) identifyAndOpen() error {
 		return err
 	}
 	if !r.Operation.Fabric {
-		return r.router().refuseHeader()
+		return r.router().checkRegionHeader()
 	}
 	if err := r.router().choose(); err != nil {
 		return err
@@ -305,23 +305,23 @@ func (r *Request) identifyAndOpen() error {
 
 // RedeemTicket returns the Authorization that a feed ticket stands for, and limits the request to the feeds of the ticket.
 func (r *Request) RedeemTicket(ticket string) (authorization string, err error) {
-	authorization, r.ticketFor, err = r.service.access.Redeem(ticket)
-	r.ticketed = true
+	authorization, r.ticketPurpose, err = r.service.access.Redeem(ticket)
+	r.hasFeedTicket = true
 	return authorization, orNil(err)
 }
 
 // checkTicket refuses a feed ticket that does not cover the operation.
 func (r *Request) checkTicket() error {
-	if !r.ticketed {
+	if !r.hasFeedTicket {
 		return nil
 	}
 	switch r.Operation.FeedTicket {
 	case operation.TicketOfCollection:
-		return r.Call.withinTicket(r.ticketFor, r.Resource)
+		return r.Call.withinTicket(r.ticketPurpose, r.Resource)
 	case operation.TicketOfFabric:
-		return r.Call.withinTicket(r.ticketFor, "")
+		return r.Call.withinTicket(r.ticketPurpose, "")
 	default:
-		return refuseFeedTicket(r.ticketFor)
+		return refuseFeedTicket(r.ticketPurpose)
 	}
 }
 
@@ -331,12 +331,12 @@ func (r *Request) parseSystemDurability() error {
 	if !r.Operation.WritesSystem || r.Envelope.Durability == "" {
 		return nil
 	}
-	home, c := r.service.access.Home(), r.Call
-	system, err := r.service.planet.Fabric(home, SystemFabric)
+	operatorTenant, c := r.service.access.Home(), r.Call
+	system, err := r.service.planet.Fabric(operatorTenant, SystemFabric)
 	if err != nil {
 		return AsError(err)
 	}
-	c.system, c.copies = &Call{Tenant: home, FabricName: SystemFabric, Fabric: system}, 0
+	c.system, c.copies = &Call{Tenant: operatorTenant, FabricName: SystemFabric, Fabric: system}, 0
 	return c.system.parseCopies(r.Envelope.Durability)
 }
 
@@ -391,7 +391,7 @@ func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 			return err
 		}
 	}
-	if c.needsOthers() {
+	if c.needsOtherLocations() {
 		if err := r.service.awaitDurability(ctx, c, wrote); err != nil {
 			return err
 		}
@@ -404,7 +404,7 @@ func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 
 // confirmFailure is Confirm for an error reply: at the consistency level stable, "not found" must hold at every location.
 func (r *Request) confirmFailure(err error) error {
-	if !r.Call.needsOthers() || r.context().Err() != nil || AsError(err).Status >= http.StatusInternalServerError {
+	if !r.Call.needsOtherLocations() || r.context().Err() != nil || AsError(err).Status >= http.StatusInternalServerError {
 		return err
 	}
 	if waitErr := r.service.awaitDurability(r.context(), r.Call, false); waitErr != nil {

@@ -66,7 +66,7 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 	}
 	for i := range list {
 		if p := &list[i]; p.Retain && last[p.Stream+"/"+p.Key] == i {
-			w, err := p.retain(ctx, c.Fabric)
+			w, err := p.retainWrites(ctx, c.Fabric)
 			if err != nil {
 				return err
 			}
@@ -82,8 +82,8 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 	return orNil(err)
 }
 
-// retain returns the writes of a retained message.
-func (p *Publication) retain(ctx context.Context, f *fabric.Fabric) ([]fabric.Write, error) {
+// retainWrites returns the writes of a retained message.
+func (p *Publication) retainWrites(ctx context.Context, f *fabric.Fabric) ([]fabric.Write, error) {
 	if err := checkName("collection of retained messages", p.Stream+stream.RetainedSuffix, false); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 // contains documents of the transaction.
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
-	for attempt, lost := 1, 0; err == nil; attempt++ {
+	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {
 		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong}
 		c.joined = &joined{transaction: t, rights: c.Rights, scope: c.Fabric.Scope}
 		err = do()
@@ -39,9 +39,9 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 		}
 		ended := state
 		if errors.Is(err, sandbox.ErrLost) {
-			lost++
+			sandboxLosses++
 		}
-		if isRetryable(err) && attempt < attempts && lost <= maxSandboxLosses {
+		if isRetryable(err) && attempt < attempts && sandboxLosses <= maxSandboxLosses {
 			state, err = ended.AgainTx(ctx)
 		}
 		_ = ended.Close() // closing only releases memory
@@ -64,17 +64,17 @@ func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions
 	}
 	began := c.work.Now()
 	err := t.state.Commit(ctx, rows.CommitOptions{Turn: turnOf(c)})
-	c.work.Exclude(c.work.Now() - began - writeWork)
+	c.work.Exclude(c.work.Now() - began - writeCPUEstimate)
 	return err
 }
 
 // Tx returns the transaction that the call has joined. It checks no rights.
 func (c *Call) Tx() *fabric.Tx { return c.joined.state.Tx() }
 
-// WantedRegion names the region whose rows the joined transaction tried to use from the parent fabric, or is empty.
-func (c *Call) WantedRegion() string { return c.joined.wanted }
+// RequiredRegion names the region whose rows the joined transaction tried to use from the parent fabric, or is empty.
+func (c *Call) RequiredRegion() string { return c.joined.wanted }
 
-// CheckWrites makes the checks of a commit on the joined transaction, and commits nothing.
+// CheckWrites runs the commit-time checks on the joined transaction without committing it.
 func (c *Call) CheckWrites() error {
 	if c.joined.doomed != "" {
 		return Fail(TransactionAborted, "%s", c.joined.doomed)
@@ -86,7 +86,7 @@ func (c *Call) CheckWrites() error {
 type Savepoint struct {
 	writes *fabric.Savepoint
 	joined *joined
-	doomed string
+	doomed string // why the transaction could no longer commit at the savepoint; empty if it could
 }
 
 // Savepoint saves the state of the joined transaction until Release.

@@ -42,8 +42,8 @@ func (s *Scopes) ref(c *Call, name string) regional.Ref {
 	return regional.Ref{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Region: name}
 }
 
-// Any reports whether a fabric has regions. An empty tenant stands for all.
-func (s *Scopes) Any(tenant, fabricName string) bool {
+// HasRegions reports whether a fabric has regions. An empty tenant means any tenant.
+func (s *Scopes) HasRegions(tenant, fabricName string) bool {
 	return s.service.Regions != nil && len(s.service.Regions.List(tenant, parentName(cmp.Or(fabricName, SystemFabric)))) > 0
 }
 
@@ -64,8 +64,8 @@ func (s *Scopes) Resolver(c *Call) regional.Resolver {
 	}}
 }
 
-// Outside returns the error that redirects a client to the members of a region: the locations that store it.
-func (s *Scopes) Outside(c *Call, info regional.Info) error {
+// OutsideError returns the error that redirects a client to the members of a region: the locations that store it.
+func (s *Scopes) OutsideError(c *Call, info regional.Info) error {
 	reason := "its policy for other locations is " + string(cmp.Or(info.Outside, region.Refuse))
 	if info.Outside == region.Forward {
 		reason = "this kind or size of request cannot be forwarded"
@@ -75,8 +75,8 @@ func (s *Scopes) Outside(c *Call, info regional.Info) error {
 	return e
 }
 
-// leaves reports whether the reply to a call passes through a location outside a region.
-func (s *Scopes) leaves(c *Call, info regional.Info) bool {
+// leavesRegion reports whether the reply to a call passes through a location outside a region.
+func (s *Scopes) leavesRegion(c *Call, info regional.Info) bool {
 	return !info.Member || c.via != "" && !slices.Contains(info.Locations, c.via)
 }
 
@@ -97,7 +97,7 @@ func (s *Scopes) Parent(c *Call) *Call {
 		InFunction: c.InFunction, forwarded: c.forwarded, via: c.via}
 }
 
-// regionalCaller is what a call takes along into a region.
+// regionalCaller is the caller's context that is sent with a call to a region.
 type regionalCaller struct {
 	Identity                 access.Identity
 	Session, Consistency     string
@@ -118,7 +118,7 @@ func (s *Scopes) Enter(ctx context.Context, c *Call, name string) (*Call, error)
 		return nil, err
 	}
 	if !info.Member {
-		return nil, s.Outside(c, info)
+		return nil, s.OutsideError(c, info)
 	}
 	in := regional.Inbound{Ref: s.ref(c, name), From: s.location}
 	if in.Fabric, err = s.service.Regions.Open(ctx, in.Ref); err != nil {
@@ -127,14 +127,14 @@ func (s *Scopes) Enter(ctx context.Context, c *Call, name string) (*Call, error)
 	return s.resume(ctx, in, s.callerOf(c))
 }
 
-// Caller encodes the identity, the session and the consistency level of a call for Resume.
-func (s *Scopes) Caller(c *Call) []byte {
+// EncodeCaller encodes the identity, the session and the consistency level of a call for Resume.
+func (s *Scopes) EncodeCaller(c *Call) []byte {
 	var b bytes.Buffer
 	_ = gob.NewEncoder(&b).Encode(s.callerOf(c)) // strings and booleans always encode
 	return b.Bytes()
 }
 
-// Resume is Enter at the receiving end of a call to a region; caller comes from Caller. The rights are those that this location knows.
+// Resume is Enter at the receiver of a call to a region; caller comes from EncodeCaller. Rights are looked up at this location.
 func (s *Scopes) Resume(ctx context.Context, in regional.Inbound, caller []byte) (*Call, error) {
 	var decoded regionalCaller
 	if err := gob.NewDecoder(bytes.NewReader(caller)).Decode(&decoded); err != nil {
@@ -150,7 +150,7 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regiona
 	if err != nil {
 		return nil, err
 	}
-	c.outsider = in.Outsider || s.leaves(c, info)
+	c.outsider = in.Outsider || s.leavesRegion(c, info)
 	e := &Envelope{Session: caller.Session, Consistency: caller.Consistency}
 	if err := s.bindParent(c); err != nil {
 		return nil, err
@@ -219,7 +219,7 @@ func (s *Scopes) open(ctx context.Context, c *Call, name string) (*fabric.Fabric
 		return nil, err
 	}
 	if !info.Member {
-		return nil, s.Outside(c, info)
+		return nil, s.OutsideError(c, info)
 	}
 	return s.service.Regions.Open(ctx, s.ref(c, name))
 }
@@ -239,8 +239,8 @@ func (s *Scopes) Send(ctx context.Context, r *Request, name string, part *forwar
 	if err != nil {
 		return nil, err
 	}
-	if s.leaves(c, info) && !mayLeave(info.Outside, r.Operation) || !info.Member && len(part.Body) > forwarding.MaxRequest {
-		return nil, s.Outside(c, info)
+	if s.leavesRegion(c, info) && !mayLeaveRegion(info.Outside, r.Operation) || !info.Member && len(part.Body) > forwarding.MaxRequest {
+		return nil, s.OutsideError(c, info)
 	}
 	to := forwarding.Destination{Ref: s.ref(c, name), Location: r.scope.location}
 	if key := http.Header(part.Header).Get("Idempotency-Key"); key != "" && !info.Member {

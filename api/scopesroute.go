@@ -18,7 +18,7 @@ import (
 
 // This file is the part of the request path that chooses the scope: the parent fabric or one of its regions. It runs before the choice of a machine.
 
-// Target is what the address of a request says about the rows that it concerns. Empty fields say nothing.
+// Target describes the rows that a request addresses in its URL. Empty fields are unspecified.
 type Target struct {
 	Collection, Key string
 	From            string // the vertex whose outgoing edges it lists
@@ -32,12 +32,12 @@ type scopeChoice struct {
 	chosen   bool
 	region   string // the chosen region, once it is known to exist
 	location string // the location that holds the cursor or transaction
-	redirect string // the region that a first attempt in the parent has named
+	redirect string // the region to which a first attempt in the parent was redirected
 	global   bool   // the request is about one global collection: one without a placement, stored in the parent
 }
 
-// errAtMember ends the attempt to run a request here. Request.runOrForward then sends it to a member: a location that stores its region.
-var errAtMember = errors.New("the request runs at a member of its region")
+// errForwardToMember makes Request.runOrForward send the request to a member: a location that stores its region.
+var errForwardToMember = errors.New("the request runs at a member of its region")
 
 // scopeRouter chooses the scope of one request.
 type scopeRouter struct {
@@ -55,23 +55,23 @@ func (e *Envelope) scopeName() string {
 	return cmp.Or(e.Fabric, SystemFabric)
 }
 
-// applies reports whether there is anything to choose.
-func (s scopeRouter) applies() bool {
+// needsRouting reports whether the request names a region, or could run in one of its fabric's regions.
+func (s scopeRouter) needsRouting() bool {
 	r := s.request
-	return r.Envelope.Region != "" || (r.Operation.Regional != operation.InParent || r.Target.Region != "") && s.Any(r.Call.Tenant, r.Envelope.Fabric)
+	return r.Envelope.Region != "" || (r.Operation.Regional != operation.InParent || r.Target.Region != "") && s.HasRegions(r.Call.Tenant, r.Envelope.Fabric)
 }
 
-// refuseHeader refuses a region for an operation that cannot run in one.
-func (s scopeRouter) refuseHeader() error {
+// checkRegionHeader refuses a region for an operation that cannot run in one.
+func (s scopeRouter) checkRegionHeader() error {
 	if r := s.request; r.Envelope.Region != "" && !r.Operation.Regional.TakesRegion() {
 		return Fail(WrongScope, "%s does not run in a region", r.Operation.ID).WithHelp("Send it without `Selvedge-Region`. Definitions and rights belong to the whole fabric.")
 	}
 	return nil
 }
 
-// choose sets Envelope.Region to the region in which an authenticated request runs at this location, or returns errAtMember.
+// choose sets Envelope.Region to the region in which an authenticated request runs here, or returns errForwardToMember.
 func (s scopeRouter) choose() error {
-	if !s.applies() {
+	if !s.needsRouting() {
 		return nil
 	}
 	r := s.request
@@ -79,7 +79,7 @@ func (s scopeRouter) choose() error {
 	if e.Region = cmp.Or(e.Region, r.Target.Region); e.Region != cmp.Or(r.Target.Region, e.Region) {
 		return Fail(WrongScope, "the request names two regions, %s and %s", quote(e.Region), quote(r.Target.Region))
 	}
-	if err := s.refuseHeader(); err != nil {
+	if err := s.checkRegionHeader(); err != nil {
 		return err
 	}
 	r.scope.chosen = true
@@ -157,13 +157,13 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 		return "", err
 	case class == operation.ByBatch, class == operation.ByDeclaration:
 		return s.resolveTransaction(resolver)
-	case p == nil, class == operation.Describes:
+	case p == nil, class == operation.ByHeaderMetadata:
 		return resolver.Named, nil
 	case class == operation.Unclassified:
 		return "", Fail(WrongScope, "%s is not available for placed collections", r.Operation.ID)
 	case class == operation.ByKey:
 		t.Key = regional.WholeKey(p, t.Key)
-		return resolver.Existing(p, t.Key)
+		return resolver.OfExistingRow(p, t.Key)
 	case t.From != "" && p.Field() == "_from":
 		return resolver.OfValue(p, value.String(t.From))
 	case resolver.Named != "": // the region refuses rows of another one
@@ -174,17 +174,17 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 			return "", err
 		}
 		if !doc.IsNull() {
-			return resolver.New(p, "", doc)
+			return resolver.OfNewRow(p, "", doc)
 		}
 	}
 	if t.Spreads {
 		r.Placement = p
 		return "", nil
 	}
-	if r.Operation.ID == "listEdges" { // the local region would answer with a part of them
+	if r.Operation.ID == "listEdges" { // the local region would return only some of the edges
 		return "", regional.NeedsRegion(t.Collection)
 	}
-	return resolver.Implied(t.Collection, p)
+	return resolver.OfCollection(t.Collection, p)
 }
 
 func (s scopeRouter) resolveTransaction(resolver regional.Resolver) (string, error) {
@@ -193,16 +193,16 @@ func (s scopeRouter) resolveTransaction(resolver regional.Resolver) (string, err
 		return "", err
 	}
 	if s.request.Operation.Regional == operation.ByBatch {
-		return resolver.Batch(body)
+		return resolver.OfBatch(body)
 	}
-	name, err := resolver.Declared(body)
+	name, err := resolver.OfTransaction(body)
 	if err != nil && resolver.Named == "" && s.request.Operation.ID == "runScript" {
-		return "", nil // its first regional key decides, see redirects
+		return "", nil // the script's first regional key decides; see prepareRedirect
 	}
 	return name, err
 }
 
-// readObject returns the body, or null if that is no object.
+// readObject returns the body, or null if it is not a JSON object.
 func (s scopeRouter) readObject() (value.Value, error) {
 	if s.request.Codec == nil {
 		return value.Null(), nil
@@ -210,9 +210,9 @@ func (s scopeRouter) readObject() (value.Value, error) {
 	return s.request.Codec.Object()
 }
 
-// mayLeave reports whether a policy lets the reply to an operation pass through a location outside the region.
-func mayLeave(policy region.Policy, op *operation.Spec) bool {
-	return policy == region.Forward || policy == region.Aggregates && op.Regional == operation.Counts
+// mayLeaveRegion reports whether a policy lets the reply to an operation pass through a location outside the region.
+func mayLeaveRegion(policy region.Policy, op *operation.Spec) bool {
+	return policy == region.Forward || policy == region.Aggregates && op.Regional == operation.ByHeaderCount
 }
 
 // applyPolicy decides where a request for Envelope.Region runs. A member decides again for a forwarded request, by its own copy of the policy.
@@ -224,10 +224,10 @@ func (s scopeRouter) applyPolicy() error {
 		return err
 	}
 	r.scope.region, r.scope.global = info.Name, false
-	leaves := e.Routing.Outsider || s.leaves(c, info)
-	if leaves && !mayLeave(info.Outside, r.Operation) {
+	leaves := e.Routing.Outsider || s.leavesRegion(c, info)
+	if leaves && !mayLeaveRegion(info.Outside, r.Operation) {
 		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" {
-			return s.Outside(c, info)
+			return s.OutsideError(c, info)
 		}
 		c.onlyRegion, e.Region = info.Name, ""
 		return nil
@@ -235,14 +235,14 @@ func (s scopeRouter) applyPolicy() error {
 	c.outsider = leaves
 	c.readsParent = r.Operation.Class == operation.Queries || r.Target.Lease != ""
 	// Another machine would not know of a redirect, and would send the request back.
-	detours := r.scope.redirect != "" && r.Visit != nil
+	mustForward := r.scope.redirect != "" && r.Visit != nil
 	switch {
-	case info.Member && !detours && (r.scope.location == "" || r.scope.location == s.location || e.Routing.Regional):
+	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || e.Routing.Regional):
 		return nil
 	case !e.Routing.Portable || e.Routing.Regional:
-		return s.Outside(c, info)
+		return s.OutsideError(c, info)
 	}
-	return cmp.Or(r.enterRoute(routing.Running), errAtMember) // the parent's machine remembers the idempotency keys
+	return cmp.Or(r.enterRoute(routing.Running), errForwardToMember) // the parent's machine remembers the idempotency keys
 }
 
 // choosePublic is choose for the caller of a public function.
@@ -286,8 +286,8 @@ func holdsRegionalRows(coll *fabric.Collection) bool {
 	return coll.Placement != nil || !strings.HasPrefix(coll.Name, "_")
 }
 
-// redirects reports whether a query or a script failed without effect because it must run in a region. If so, it resets the request for a retry.
-func (s scopeRouter) redirects(err error) bool {
+// prepareRedirect resets the request and returns true if a query or script failed without effect because it must run in a region.
+func (s scopeRouter) prepareRedirect(err error) bool {
 	r := s.request
 	class := r.Operation.Regional
 	if class != operation.ByQuery && class != operation.ByDeclaration || r.Codec == nil || r.Envelope.Region != "" || r.Target.Lease != "" {
@@ -308,7 +308,7 @@ func (s scopeRouter) needsMember(err error) bool {
 	if r.scope.region == "" || r.Call.Fabric != nil || !r.Envelope.Routing.Portable || r.Envelope.Routing.Regional {
 		return false
 	}
-	return errors.Is(err, errAtMember) || AsError(err).Code == RegionUnreachable
+	return errors.Is(err, errForwardToMember) || AsError(err).Code == RegionUnreachable
 }
 
 // mayRelay reports whether a location that still copies a fabric may pass the request on. It knows no placements yet, and the
@@ -337,14 +337,14 @@ func (s scopeRouter) forward() error {
 	return nil
 }
 
-// Private reports whether the request may concern regional rows. Logs and audit entries then omit its path and its client.
+// NeedsRedaction reports whether the request may concern regional rows. Logs and audit entries then omit its path and its client.
 // The tenant and the fabric are those of the address, because the request may have failed before they were checked.
-func (s *Scopes) Private(r *Request, tenant, fabricName string) bool {
+func (s *Scopes) NeedsRedaction(r *Request, tenant, fabricName string) bool {
 	op := r.Operation
 	switch {
 	case r.scope.region != "":
 		return true
-	case r.scope.global, !s.Any(cmp.Or(tenant, r.Call.Tenant), fabricName):
+	case r.scope.global, !s.HasRegions(cmp.Or(tenant, r.Call.Tenant), fabricName):
 		return false
 	case op == nil, op.Regional == operation.ByPath, op.Regional == operation.ByParts:
 		return true
@@ -355,7 +355,7 @@ func (s *Scopes) Private(r *Request, tenant, fabricName string) bool {
 // redact removes from an audit entry what must stay in a region, because every location stores the audit log.
 func (s scopeRouter) redact(e AuditEntry) AuditEntry {
 	r := s.request
-	if !s.Private(r, r.Envelope.Tenant, e.Fabric) {
+	if !s.NeedsRedaction(r, r.Envelope.Tenant, e.Fabric) {
 		return e
 	}
 	e.Address, e.Subject = "", ""

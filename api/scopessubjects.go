@@ -16,27 +16,27 @@ import (
 // This file refuses or delays reads of a data subject (a person's rows in a region) that is moving, moved or erased. Package fabric checks writes.
 
 const (
-	moveWait   = 5 * time.Second // how long a request is retried while its subject moves
-	scopePause = 50 * time.Millisecond
+	subjectMoveTimeout = 5 * time.Second // how long a request is retried while its subject moves
+	scopeRetryInterval = 50 * time.Millisecond
 )
 
 // pause waits briefly. It returns false if too little time is left for another attempt.
 func (s *Scopes) pause(ctx context.Context) bool {
-	if end, ok := ctx.Deadline(); ok && end.Sub(time.UnixMilli(env.RealClock().WallMs())) < 3*scopePause {
+	if end, ok := ctx.Deadline(); ok && end.Sub(time.UnixMilli(env.RealClock().WallMs())) < 3*scopeRetryInterval {
 		return false
 	}
-	return env.Sleep(ctx, s.service.clock, scopePause) == nil
+	return env.Sleep(ctx, s.service.clock, scopeRetryInterval) == nil
 }
 
-// runVerb runs the verb, and repeats it while it meets a moving subject.
+// runVerb runs the verb, and retries it while it fails because a data subject is moving.
 func (s scopeRouter) runVerb(verb Verb) error {
 	r := s.request
 	if r.Call.parent == nil {
 		return verb(r.context(), r)
 	}
-	for end := s.service.Monotonic() + moveWait; ; {
-		err := s.runChecked(verb)
-		again := err != nil && AsError(err).Code == SubjectMoving && s.repeatable() && s.service.Monotonic() < end
+	for end := s.service.Monotonic() + subjectMoveTimeout; ; {
+		err := s.runWithSubjectCheck(verb)
+		again := err != nil && AsError(err).Code == SubjectMoving && s.canRetry() && s.service.Monotonic() < end
 		if again {
 			r.Call.work.Wait(r.context(), func() { again = s.pause(r.context()) })
 		}
@@ -49,8 +49,8 @@ func (s scopeRouter) runVerb(verb Verb) error {
 	}
 }
 
-// repeatable reports whether the verb fails as a whole, and would see a later state if it ran again.
-func (s scopeRouter) repeatable() bool {
+// canRetry reports whether the verb fails as a whole, and would see a later state if it ran again.
+func (s scopeRouter) canRetry() bool {
 	r := s.request
 	switch r.Operation.Regional {
 	case operation.ByKey, operation.ByBody, operation.ByBatch, operation.ByDeclaration:
@@ -62,7 +62,7 @@ func (s scopeRouter) repeatable() bool {
 	return r.Call.joined == nil && r.Codec != nil && r.Codec.Status() == 0
 }
 
-func (s scopeRouter) runChecked(verb Verb) error {
+func (s scopeRouter) runWithSubjectCheck(verb Verb) error {
 	r := s.request
 	if r.Operation.ReadOnly() || r.Call.Idempotency == "" { // a retry must get its first reply, or the client would write again in the new region
 		if err := s.checkSubject(); err != nil {
@@ -76,7 +76,7 @@ func (s scopeRouter) runChecked(verb Verb) error {
 	return err
 }
 
-// checkSubject checks the subject that the address names.
+// checkSubject checks the data subject of the key or vertex in the request's Target.
 func (s scopeRouter) checkSubject() error {
 	c, t := s.request.Call, &s.request.Target
 	key := t.Key

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Increase is the state of an increasing field, whose value only rises until a seal closes it to further writes.
-type Increase struct {
+// IncreasingField is the state of an increasing field, whose value only rises until a seal closes it to further writes.
+type IncreasingField struct {
 	Field string
 	// Sealed is the time of the seal in Unix milliseconds, or 0 if there is none. Only earlier writes count.
 	Sealed int64
@@ -18,15 +18,15 @@ type Increase struct {
 
 // Seal closes an increasing field of a document, unless it is sealed already. An empty field selects the only one that the collection
 // declares. With final, Seal waits until the result is final.
-func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field string, final bool) (Increase, error) {
+func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field string, final bool) (IncreasingField, error) {
 	if err := c.open(collection); err != nil {
-		return Increase{}, err
+		return IncreasingField{}, err
 	}
 	receipt, err := c.Fabric.Promises().Seal(ctx, collection, key, field)
 	if err != nil {
 		e := AsError(err)
 		e.Index = -1 // the error is not about an item of a bulk request
-		return Increase{}, e
+		return IncreasingField{}, e
 	}
 	c.committed(&receipt)
 	return s.SealStatus(ctx, c, collection, key, field, final)
@@ -34,16 +34,16 @@ func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field stri
 
 // SealStatus returns the state of an increasing field. With final, it waits until the result of a sealed field is
 // final.
-func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, field string, final bool) (Increase, error) {
+func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, field string, final bool) (IncreasingField, error) {
 	if err := c.open(collection); err != nil {
-		return Increase{}, err
+		return IncreasingField{}, err
 	}
-	var state fabric.Increase
+	var state fabric.IncreasingState
 	var err error
 	c.work.Wait(ctx, func() { state, err = c.Fabric.Promises().AwaitIncrease(ctx, collection, key, field, final || c.stable) })
 	if err != nil {
-		return Increase{}, AsError(err)
+		return IncreasingField{}, AsError(err)
 	}
 	c.saw(c.Fabric.Seen())
-	return Increase{Field: state.Field, Sealed: state.Sealed.Millis(), Final: state.Final, Value: state.Value}, nil
+	return IncreasingField{Field: state.Field, Sealed: state.Sealed.Millis(), Final: state.Final, Value: state.Value}, nil
 }

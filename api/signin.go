@@ -22,7 +22,7 @@ type Accounts struct {
 // SignInAttempt is what a browser keeps while the user is at the provider. SignInAnswer is what the provider sends back.
 type (
 	SignInAttempt = provider.Attempt
-	SignInAnswer  = provider.Answer
+	SignInAnswer  = provider.Callback
 )
 
 // Accounts returns the provider that users can sign in with, or nil.
@@ -34,7 +34,7 @@ func (s *Service) BeginSignIn(ctx context.Context) (string, SignInAttempt, error
 		return "", SignInAttempt{}, Fail(NotAvailable, "this location has no OpenID Connect provider: set sign-in.issuer in its configuration")
 	}
 	address, attempt, err := s.accounts.Provider.Begin(ctx)
-	return address, attempt, fromProvider(err)
+	return address, attempt, translateProviderError(err)
 }
 
 // EndSignIn returns a token and the identity of the user who has signed in at the provider.
@@ -45,7 +45,7 @@ func (s *Service) EndSignIn(ctx context.Context, attempt SignInAttempt, answer S
 	}
 	p, err := a.Provider.End(ctx, attempt, answer)
 	if err != nil {
-		return "", id, fromProvider(err)
+		return "", id, translateProviderError(err)
 	}
 	g := access.Guest{Tenant: a.Tenant, Name: p.Name, Email: p.Email, DisplayName: p.DisplayName, Create: a.Create,
 		Account: access.Account{Issuer: p.Issuer, ClientID: p.ClientID, Subject: p.Subject}}
@@ -59,7 +59,7 @@ func (s *Service) EndSignIn(ctx context.Context, attempt SignInAttempt, answer S
 	return token, id, orNil(err)
 }
 
-func fromProvider(err error) error {
+func translateProviderError(err error) error {
 	switch {
 	case errors.Is(err, provider.ErrUnavailable):
 		return Wrap(ProviderUnreachable, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/site"
 )
 
-// Sites has the verbs of static files.
+// Sites implements the operations on a fabric's static files (its site).
 type Sites struct{ store site.Store }
 
 func (s *Sites) current(ctx context.Context, c *Call) (*site.Site, error) {
@@ -73,7 +73,7 @@ func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Si
 		}
 	}
 	if !f.Here() {
-		return nil, stillCopying(c, "cannot be read here yet")
+		return nil, errStillCopying(c, "cannot be read here yet")
 	}
 	current, err := s.store.Current(ctx, f)
 	if err != nil || len(current.Files) == 0 {

@@ -24,7 +24,7 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 	if c.joined != nil {
 		return s.acknowledgeOnCommit(c, &PulledAcks{Stream: streamName, Subscription: name, Lease: lease}, list)
 	}
-	ref, err := StreamsOf(s.service).resolve(c, streamName, name, mayConsume)
+	ref, err := StreamsOf(s.service).resolve(c, streamName, name, authorizeConsume)
 	switch {
 	case err != nil:
 		return err
@@ -35,35 +35,35 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 }
 
 // acknowledgeOnCommit adds acknowledgements to the transaction that the call takes part in.
-func (s Consumers) acknowledgeOnCommit(c *Call, h *PulledAcks, list []Acknowledgement) error {
+func (s Consumers) acknowledgeOnCommit(c *Call, pulled *PulledAcks, list []Acknowledgement) error {
 	for i := range list {
 		if list[i].Failed || list[i].Released {
 			return atIndex(i, Fail(TransactionOperation, "failed and released messages are named outside of the transaction"))
 		}
-		h.IDs = append(h.IDs, list[i].ID)
+		pulled.IDs = append(pulled.IDs, list[i].ID)
 	}
-	return s.addAcks(c, &c.joined.acks, h)
+	return s.addAcks(c, &c.joined.acks, pulled)
 }
 
 // addAcks adds pulled messages to the acknowledgements of a transaction. Its commit checks whether the lease still holds them.
-func (s Consumers) addAcks(c *Call, acks *stream.Acks, h *PulledAcks) error {
-	ref, err := StreamsOf(s.service).resolve(c, h.Stream, h.Subscription, mayConsume)
+func (s Consumers) addAcks(c *Call, acks *stream.Acks, pulled *PulledAcks) error {
+	ref, err := StreamsOf(s.service).resolve(c, pulled.Stream, pulled.Subscription, authorizeConsume)
 	if err != nil {
 		return err
 	}
-	validLease := h.Lease != ""
+	validLease := pulled.Lease != ""
 	if ref.global == nil {
 		if err := ref.LoadExisting(); err != nil {
 			return stream.Translate(err)
 		}
-		_, err := strconv.ParseUint(h.Lease, 10, 64)
+		_, err := strconv.ParseUint(pulled.Lease, 10, 64)
 		validLease = err == nil
 	}
-	if !validLease || len(h.IDs) == 0 {
+	if !validLease || len(pulled.IDs) == 0 {
 		return Fail(BadParameter, "an acknowledgement needs the lease of a pull and the ids of its messages")
 	}
-	for _, id := range h.IDs {
-		receipt, err := ref.receipt(h.Lease, id)
+	for _, id := range pulled.IDs {
+		receipt, err := ref.receipt(pulled.Lease, id)
 		if err == nil {
 			err = acks.Add(receipt, s.service.limits.Streams.Window)
 		}

@@ -28,8 +28,8 @@ type ConsumerRequest struct {
 	Window               int    // unacknowledged messages at once; 0 for the default
 	From                 string // where a new subscription begins; FromLatest when empty
 	// Change declares the subscription if it is new or has no consumers; nil leaves it as it is.
-	Change SubscriptionChange
-	Make   bool // creates the subscription if it does not exist, with defaults if there is no Change
+	Change          SubscriptionChange
+	CreateIfMissing bool // creates the subscription if it does not exist, with defaults if there is no Change
 }
 
 const defaultConsumerWindow = 1000
@@ -60,7 +60,7 @@ func (s Consumers) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*St
 
 // MayConsume returns the declaration of a subscription that the caller may consume from, or nil if there is no such subscription.
 func (s Consumers) MayConsume(c *Call, streamName, name string) (*SubscriptionSpec, error) {
-	ref, err := StreamsOf(s.service).resolve(c, streamName, name, mayConsume)
+	ref, err := StreamsOf(s.service).resolve(c, streamName, name, authorizeConsume)
 	if err != nil {
 		return nil, err
 	}
@@ -74,14 +74,14 @@ func (s Consumers) MayConsume(c *Call, streamName, name string) (*SubscriptionSp
 func consumerSpec(c *Call, r *ConsumerRequest, cursor *stream.Cursor) (SubscriptionSpec, error) {
 	stored, err := storedSpec(cursor)
 	if err == nil {
-		err = mayConsume(c, cursor, stored)
+		err = authorizeConsume(c, cursor, stored)
 	}
 	switch {
 	case err != nil:
 		return SubscriptionSpec{}, err
 	case stored != nil && stored.Scope == ScopeGlobal:
 		return SubscriptionSpec{}, errIsGlobal(r.Subscription)
-	case stored == nil && !r.Make:
+	case stored == nil && !r.CreateIfMissing:
 		return SubscriptionSpec{}, stream.NoSubscription(r.Stream, r.Subscription)
 	case r.Change == nil:
 		r.Change = func(*SubscriptionSpec) {}
@@ -91,7 +91,7 @@ func consumerSpec(c *Call, r *ConsumerRequest, cursor *stream.Cursor) (Subscript
 
 // loadToConsume loads the subscription for its first consumer, and declares what the consumer asks for.
 func (s Consumers) loadToConsume(ctx context.Context, c *Call, r *ConsumerRequest, ref *subscriptionRef) error {
-	if !r.Make { // it may have been removed since consumerSpec
+	if !r.CreateIfMissing { // it may have been removed since consumerSpec
 		if err := ref.LoadExisting(); err != nil {
 			return err
 		}

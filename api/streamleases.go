@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-const maxLease = 12 * time.Hour
+const maxLeaseDuration = 12 * time.Hour
 
 // PullRequest asks for messages without a lasting connection.
 type PullRequest struct {
@@ -23,14 +23,14 @@ type PullResult struct {
 	Lease    string // identifies the pull in acknowledgements; empty without messages
 	Messages []StreamMessage
 	Global   bool   // all locations share the subscription, so the caller may continue at another one
-	Type     string // of the subscription
+	Type     string // the subscription's type
 	// Leased has the same messages as they are stored, with their receipts.
 	Leased []stream.LeasedMessage
 }
 
 func checkLease(name string, d time.Duration) error {
-	if d < time.Second || d > maxLease {
-		return Fail(BadParameter, "%s is %s, want 1s to %s", name, d, maxLease)
+	if d < time.Second || d > maxLeaseDuration {
+		return Fail(BadParameter, "%s is %s, want 1s to %s", name, d, maxLeaseDuration)
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func (s Consumers) Pull(ctx context.Context, c *Call, r PullRequest) (PullResult
 	if err := checkLease("lease", r.Lease); err != nil {
 		return PullResult{}, err
 	}
-	ref, err := StreamsOf(s.service).resolve(c, r.Stream, r.Subscription, mayConsume)
+	ref, err := StreamsOf(s.service).resolve(c, r.Stream, r.Subscription, authorizeConsume)
 	if err != nil {
 		return PullResult{}, err
 	}
@@ -77,12 +77,12 @@ func leasedMessages(list []stream.LeasedMessage) (out []StreamMessage) {
 	return out
 }
 
-// Extend makes the lease of a pull end d from now.
+// Extend renews the lease of a pull so that it expires d from now.
 func (s Consumers) Extend(c *Call, streamName, name, lease string, d time.Duration) error {
 	if err := checkLease("seconds", d); err != nil {
 		return err
 	}
-	ref, err := StreamsOf(s.service).resolve(c, streamName, name, mayConsume)
+	ref, err := StreamsOf(s.service).resolve(c, streamName, name, authorizeConsume)
 	if err != nil {
 		return err
 	}

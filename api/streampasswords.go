@@ -18,8 +18,8 @@ type passwords struct {
 }
 
 const (
-	passwordPurpose = "stream/"
-	maxPasswords    = 100_000 // the most that are remembered; each stays for at least twice its lifetime
+	passwordPurpose  = "stream/"
+	maxUsedPasswords = 100_000 // bounds the replay cache, which keeps each password for at least twice its lifetime
 )
 
 // Password makes a password that opens one WebSocket of a stream within a
@@ -38,23 +38,23 @@ func (s Streams) RedeemPassword(text string) (authorization string, err error) {
 	if !strings.HasPrefix(purpose, passwordPurpose) {
 		return "", Fail(Unauthorized, "this is not a one-time password for streams: POST /apid/otp gives one")
 	}
-	return authorization, s.service.passwords.use(purpose, s.service.clock.Monotonic())
+	return authorization, s.service.passwords.markUsed(purpose, s.service.clock.Monotonic())
 }
 
-func (p *passwords) use(purpose string, now time.Duration) error {
+func (p *passwords) markUsed(purpose string, now time.Duration) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, used := p.used[purpose]; used {
 		return Fail(Unauthorized, "the one-time password was used already: POST /apid/otp gives another")
 	}
-	if len(p.used) >= maxPasswords || len(p.used) > 0 && len(p.used)%1000 == 0 {
+	if len(p.used) >= maxUsedPasswords || len(p.used) > 0 && len(p.used)%1000 == 0 {
 		for old, usedAt := range p.used {
 			if now-usedAt > 2*access.TicketLife {
 				delete(p.used, old)
 			}
 		}
-		if len(p.used) >= maxPasswords {
-			return Fail(Overloaded, "%d one-time passwords were used within a minute", maxPasswords)
+		if len(p.used) >= maxUsedPasswords {
+			return Fail(Overloaded, "%d one-time passwords were used within a minute", maxUsedPasswords)
 		}
 	}
 	if p.used == nil {

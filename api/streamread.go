@@ -24,7 +24,7 @@ type StreamReader struct {
 
 // MayRead returns the error that Read would return for any position in the stream.
 func (s Streams) MayRead(c *Call, name string) error {
-	v, _, err := streamFor(c, name, policy.Read)
+	v, _, err := openStream(c, name, policy.Read)
 	if err == nil {
 		shut(v)
 		err = refusePlaced(c.Fabric, name)
@@ -34,7 +34,7 @@ func (s Streams) MayRead(c *Call, name string) error {
 
 // Read begins to read at a position in a stream; stream.Seek lists the accepted forms.
 func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamReader, error) {
-	v, coll, err := streamFor(c, name, policy.Read)
+	v, coll, err := openStream(c, name, policy.Read)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ type StreamLimits struct {
 	Messages      int // per call; default 10,000
 	MessageBytes  int // payload, key and properties of a message; default 1 MiB
 	CallBytes     int // of all messages of one call; default 8 MiB
-	Window        int // messages that a consumer has at once; default 10,000. A consumer that names no window gets 1,000
+	Window        int // unacknowledged messages per consumer; default 10,000. A consumer that sets no window gets 1,000
 	Subscriptions int // per stream; default 1,000
 	Sessions      int // persistent MQTT sessions of one credential in a fabric; default 1,000,000
 }
@@ -106,22 +106,22 @@ type StreamInfo struct {
 }
 
 func streamInfo(coll *fabric.Collection) StreamInfo {
-	return StreamInfo{Name: coll.Name, Local: coll.Local, Retention: coll.Stream.Kept(), Compact: coll.Stream.Compact != 0, Placement: coll.Placement}
+	return StreamInfo{Name: coll.Name, Local: coll.Local, Retention: coll.Stream.EffectiveRetention(), Compact: coll.Stream.Compact != 0, Placement: coll.Placement}
 }
 
-// Publishes reports whether the caller's roles allow publishing to a stream. That needs no right to read it.
-func Publishes(c *Call, stream string) bool { return c.Rights.Collection(stream).WritesAll() }
+// CanPublish reports whether the caller's roles allow publishing to a stream. That needs no right to read it.
+func CanPublish(c *Call, stream string) bool { return c.Rights.Collection(stream).WritesAll() }
 
-// streamFor opens a view of a stream. The caller must have the right to all of
+// openStream opens a view of a stream. The caller must have the right to all of
 // its messages.
-func streamFor(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
+func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
 	if err := c.open(name); err != nil {
 		return nil, nil, err
 	}
 	if err := c.may(name, right); err != nil {
 		return nil, nil, err
 	}
-	if err := requireUnrestricted(c, name); err != nil && !(right == policy.Write && Publishes(c, name)) {
+	if err := requireUnrestricted(c, name); err != nil && !(right == policy.Write && CanPublish(c, name)) {
 		return nil, nil, err
 	}
 	v := c.Fabric.View()
@@ -176,7 +176,7 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 
 // Get describes a stream.
 func (s Streams) Get(ctx context.Context, c *Call, name string) (StreamInfo, error) {
-	v, coll, err := streamFor(c, name, policy.Read)
+	v, coll, err := openStream(c, name, policy.Read)
 	if err != nil {
 		return StreamInfo{}, err
 	}
@@ -204,7 +204,7 @@ type StreamChange = fabric.StreamChange
 
 // Change changes how long the messages of a stream are kept.
 func (s Streams) Change(ctx context.Context, c *Call, name string, change StreamChange) (StreamInfo, error) {
-	v, _, err := streamFor(c, name, policy.Admin)
+	v, _, err := openStream(c, name, policy.Admin)
 	if err != nil {
 		return StreamInfo{}, err
 	}
@@ -217,7 +217,7 @@ func (s Streams) Change(ctx context.Context, c *Call, name string, change Stream
 
 // Drop removes a stream with its messages and subscriptions. Consumers end.
 func (s Streams) Drop(ctx context.Context, c *Call, name string) error {
-	v, _, err := streamFor(c, name, policy.Admin)
+	v, _, err := openStream(c, name, policy.Admin)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (s Streams) Drop(ctx context.Context, c *Call, name string) error {
 type StreamMessage struct {
 	ID         string
 	Published  int64 // Unix milliseconds
-	Failed     int   // earlier deliveries to consumers of the subscription
+	Failed     int   // the number of earlier failed deliveries to consumers of the subscription
 	Key        string
 	EventTime  int64       // Unix milliseconds; 0 for none
 	Due        int64       // Unix milliseconds; no consumer receives it earlier
@@ -292,7 +292,7 @@ func atIndex(i int, e *Error) *Error {
 
 // MayPublish returns the error that Publish would return for any message to the stream.
 func (s Streams) MayPublish(c *Call, stream string) error {
-	v, _, err := streamFor(c, stream, policy.Write)
+	v, _, err := openStream(c, stream, policy.Write)
 	if err == nil {
 		shut(v)
 		err = mayRequest(c, stream)
@@ -332,8 +332,8 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 
 // CheckMessage checks the caller's rights and the form of a message that is published later.
 func (s Streams) CheckMessage(c *Call, name string, m StreamMessage) error {
-	_, malformed := s.service.limits.Streams.encode([]StreamMessage{m})
-	return cmp.Or(s.MayPublish(c, name), checkTriggerForm(c, name, &m), malformed)
+	_, encodeErr := s.service.limits.Streams.encode([]StreamMessage{m})
+	return cmp.Or(s.MayPublish(c, name), checkTriggerForm(c, name, &m), encodeErr)
 }
 
 // PublishUnchecked adds a message to the transaction that the call has joined. It checks no rights.
@@ -347,7 +347,7 @@ func (s Streams) PublishUnchecked(c *Call, name string, m StreamMessage) error {
 
 // Rooms checks a right on a stream, and returns the presence rooms of its fabric. local says that the stream is not replicated.
 func (s Streams) Rooms(c *Call, name string, right policy.Right) (_ *presence.Rooms, local bool, _ error) {
-	v, coll, err := streamFor(c, name, right)
+	v, coll, err := openStream(c, name, right)
 	if err != nil {
 		return nil, false, err
 	}

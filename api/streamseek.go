@@ -31,10 +31,10 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 		info.Backlog, err = backlogAfter(ref.Log, r.After)
 		return info, err
 	}
-	if err := mayManage(c, ref.Cursor, &info.SubscriptionSpec); err != nil { // before its consumers are disconnected
+	if err := authorizeManage(c, ref.Cursor, &info.SubscriptionSpec); err != nil { // before its consumers are disconnected
 		return SubscriptionInfo{}, err
 	}
-	if ref, err = s.resolve(c, r.Stream, r.Subscription, mayManage); err != nil {
+	if ref, err = s.resolve(c, r.Stream, r.Subscription, authorizeManage); err != nil {
 		return info, err
 	}
 	isSession, err := s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error {

@@ -9,7 +9,7 @@ import (
 
 // MQTTSessions shows persistent MQTT sessions as subscriptions of the streams that they read. Package api checks the rights before it calls a method.
 type MQTTSessions interface {
-	// List describes up to limit sessions. A non-empty only selects the session of that name.
+	// List describes up to limit sessions. If the argument only is set, it selects the session of that name.
 	List(ctx context.Context, c *Call, streamName, only string, limit int) ([]SubscriptionInfo, error)
 	Count(c *Call, streamName string) (int, error)
 	Remove(ctx context.Context, c *Call, streamName, name string) error
@@ -17,21 +17,21 @@ type MQTTSessions interface {
 	Disconnect(ctx context.Context, c *Call, name string)
 }
 
-// SessionDirectory gives the verbs of subscriptions the sessions of the MQTT gateway. It is empty until the gateway has registered.
+// SessionDirectory exposes the MQTT gateway's sessions to the subscription API. It is empty until the gateway has registered.
 type SessionDirectory struct {
 	gateway atomic.Pointer[MQTTSessions]
-	listed  int // how many sessions a list has at most
+	listed  int // the maximum number of sessions in a listing
 }
 
-// listedSessions allows as many sessions as a stream can have subscriptions, with the reserves of admitSubscription.
+// listedSessions returns the cap on listed sessions: the subscription limit plus the reserves of admitSubscription.
 func listedSessions(subscriptions int) int { return subscriptions + 2*((subscriptions+9)/10) }
 
 // Register adds the sessions of the gateway.
 func (d *SessionDirectory) Register(sessions MQTTSessions) { d.gateway.Store(&sessions) }
 
-// Unlisted counts the sessions of a stream that Streams.Subscriptions leaves out.
-func (d *SessionDirectory) Unlisted(c *Call, streamName string) (int, error) {
-	v, _, err := streamFor(c, streamName, policy.Read)
+// CountUnlisted counts the sessions of a stream that Streams.Subscriptions leaves out.
+func (d *SessionDirectory) CountUnlisted(c *Call, streamName string) (int, error) {
+	v, _, err := openStream(c, streamName, policy.Read)
 	if err != nil {
 		return 0, err
 	}
@@ -54,7 +54,7 @@ func (d *SessionDirectory) manage(ctx context.Context, c *Call, ref *subscriptio
 	if err != nil || len(list) == 0 {
 		return false, err
 	}
-	if err := mayManage(c, ref.Cursor, &list[0].SubscriptionSpec); err != nil {
+	if err := authorizeManage(c, ref.Cursor, &list[0].SubscriptionSpec); err != nil {
 		return true, err
 	}
 	return true, change(*sessions)

@@ -22,13 +22,13 @@ type SubscriptionInfo struct {
 	Consumers  int             // at this location
 	Backlog    int64           // messages that are not acknowledged
 	Skipped    int64           // messages that retention removed before they were acknowledged
-	Partitions []PartitionInfo // of a global subscription (shared by all locations): those that a location has claimed or that have a backlog
+	Partitions []PartitionInfo // for a global subscription (shared by all locations): the partitions that are claimed or have a backlog
 	Worker     bool            // it belongs to a function or pipeline, so no caller can use or change it
 }
 
 // Subscribe is Declare with a whole spec, which replaces the stored one.
 func (s Streams) Subscribe(ctx context.Context, c *Call, streamName, name, from string, spec SubscriptionSpec) (SubscriptionInfo, error) {
-	if spec.Pipeline != "" { // no request can set it: the call deploys that pipeline
+	if spec.Pipeline != "" { // clients cannot set this field, so the call is deploying that pipeline
 		c.OwnSubscription = name
 	}
 	return s.Declare(ctx, c, streamName, name, from, func(p *SubscriptionSpec) { *p = spec })
@@ -163,9 +163,9 @@ func (s Streams) Subscription(ctx context.Context, c *Call, streamName, name str
 	return all[0], nil
 }
 
-// subscriptions describes all subscriptions of a stream. A non-empty only selects the subscription of that name.
+// subscriptions describes all subscriptions of a stream or, if the argument only is set, the one of that name.
 func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only string, maxSessions int) (out []SubscriptionInfo, err error) {
-	v, coll, err := streamFor(c, streamName, policy.Read)
+	v, coll, err := openStream(c, streamName, policy.Read)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		return visitErr == nil
 	})
 	if err = cmp.Or(err, visitErr); err == nil {
-		out, err = s.withGlobal(c, v, coll, only, out)
+		out, err = s.appendGlobalSubscriptions(c, v, coll, only, out)
 	}
 	if sessions := s.service.Sessions.gateway.Load(); err == nil && sessions != nil && (only == "" || IsSessionSubscription(only)) {
 		var list []SubscriptionInfo
@@ -209,7 +209,7 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 
 // Unsubscribe removes a subscription that has no consumers, and reports whether it existed.
 func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name string) (found bool, err error) {
-	ref, err := s.resolve(c, streamName, name, mayManage)
+	ref, err := s.resolve(c, streamName, name, authorizeManage)
 	if err != nil {
 		return false, err
 	}
@@ -236,7 +236,7 @@ func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name stri
 // SkipBacklog moves a subscription that has no consumers to a position;
 // FromLatest acknowledges all of its messages.
 func (s Streams) SkipBacklog(ctx context.Context, c *Call, streamName, name, to string) error {
-	ref, err := s.resolve(c, streamName, name, mayManage)
+	ref, err := s.resolve(c, streamName, name, authorizeManage)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 // strong (linearizable). A wait can reveal that a home (the one location that may write a
 // document) has moved, so it repeats until no new location appears.
 func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) error {
-	var homesToAsk []clock.Origin
+	var seenHomes []clock.Origin
 	for {
 		d := readRequirement{strong: true, homeMayMove: true}
 		for _, name := range names {
@@ -31,8 +31,8 @@ func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) err
 				return AsError(err)
 			}
 			for _, home := range homes {
-				if !slices.Contains(homesToAsk, home) {
-					homesToAsk, d.homes, d.collection = append(homesToAsk, home), append(d.homes, home), name
+				if !slices.Contains(seenHomes, home) {
+					seenHomes, d.homes, d.collection = append(seenHomes, home), append(d.homes, home), name
 				}
 			}
 		}
@@ -46,9 +46,9 @@ func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) err
 	}
 }
 
-// severalHomes reports whether the strong documents of the named collections may have different homes, so that no single location
+// hasMultipleHomes reports whether the strong documents of the named collections may have different homes, so that no single location
 // has a current snapshot of them. An empty list means all collections.
-func severalHomes(c *Call, names []string) bool {
+func hasMultipleHomes(c *Call, names []string) bool {
 	var homes []clock.Origin
 	for _, name := range names {
 		coll, ok := c.Fabric.Collection(name)
@@ -65,9 +65,9 @@ func severalHomes(c *Call, names []string) bool {
 	return len(names) == 0 || len(homes) > 1
 }
 
-// beginWait is how long a new transaction waits for homes that it may never
+// beginHomesTimeout is how long a new transaction waits for homes that it may never
 // need.
-const beginWait = time.Second
+const beginHomesTimeout = time.Second
 
 // beginMultiHome opens a transaction at the level strong over documents with several homes. Its commit acquires the homes of the
 // documents that it has read. The wait here makes the snapshot current; if a home does not answer, each request confirms its own
@@ -76,7 +76,7 @@ func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, na
 	if len(names) == 0 {
 		names = slices.DeleteFunc(slices.Clone(c.Fabric.Schema().Names()), reserved.Hidden)
 	}
-	waitCtx, cancel := context.WithTimeout(ctx, beginWait)
+	waitCtx, cancel := context.WithTimeout(ctx, beginHomesTimeout)
 	defer cancel()
 	if err := awaitAllHomes(waitCtx, s, c, names); err != nil {
 		if ctx.Err() != nil || !AsError(err).Undecided() {

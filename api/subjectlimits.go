@@ -119,12 +119,12 @@ func (r *Request) admitSubject(ctx context.Context) (err error) {
 	if r.Operation.Class == operation.Streams {
 		use |= ratelimit.Stream
 	}
-	r.permit.Release() // of an attempt before the copy of the fabric arrived
+	r.permit.Release() // releases the permit of an earlier attempt, made before the fabric's copy arrived
 	r.permit, err = r.service.SubjectLimits.admit(ctx, r.Call, use)
 	return err
 }
 
-// checkReserve refuses a caller that can have no limits of its own if only the reserve, the last quarter of a tenant's limit, is left.
+// checkReserve refuses a caller without limits of its own once only the reserve, the last quarter of a tenant's limit, is left.
 func (r *Request) checkReserve() error {
 	if err := r.service.tenants.CheckReserve(r.Call.Tenant); err != nil {
 		return AsError(limitError(r.Call, err)).WithHelp("Static files, and tickets at a location without their fabric, cannot use the last quarter of the tenant's limit. " +

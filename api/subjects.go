@@ -15,7 +15,7 @@ type Subjects struct {
 	Region  string
 }
 
-// Move starts moving a subject to the region to, unless that has begun, and returns the progress. id is that of an earlier reply, or empty.
+// Move starts moving a subject to another region, or polls a move, and returns its progress. id is from an earlier reply, or empty.
 func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value, error) {
 	source, err := s.Regions.Get(s.Region)
 	if err == nil {
@@ -59,7 +59,7 @@ func (s Subjects) Erasures(ctx context.Context) (list []value.Value, err error) 
 	}
 }
 
-// check refuses a wrong name, and a caller who may not write everything that a subject can have.
+// check refuses an invalid subject name, and a caller who may not write all placed collections and streams.
 func (s Subjects) check(name string) error {
 	c := s.Regions.Call
 	for _, coll := range parentOf(c.Fabric).Schema().All() {
@@ -72,7 +72,7 @@ func (s Subjects) check(name string) error {
 	}
 	const maxName = 1024
 	subject, _ := region.SubjectOf(name)
-	if of, ok := region.OfKey(name); !ok || of != s.Region || subject != name || len(name) > maxName {
+	if keyRegion, ok := region.OfKey(name); !ok || keyRegion != s.Region || subject != name || len(name) > maxName {
 		return Fail(BadParameter, "subject: want the first two parts of a key of this region, such as %s:ana", s.Region)
 	}
 	return nil

@@ -12,7 +12,7 @@ type SubscriptionChange func(*SubscriptionSpec)
 
 const deadLetterSuffix = "-DLQ"
 
-// DefaultDeadLetter names the stream for the dead messages of a subscription that declares none.
+// DefaultDeadLetter names the dead-letter stream of a subscription that declares none.
 func DefaultDeadLetter(streamName, subscription string) string {
 	return strings.ReplaceAll(streamName, ":", "-") + "-" + subscription + deadLetterSuffix
 }
@@ -29,7 +29,7 @@ func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, c
 	spec.Creator = before.Creator
 	spec.Normalize()
 	if stored != nil && spec == before {
-		return spec, mayConsume(c, cursor, stored)
+		return spec, authorizeConsume(c, cursor, stored)
 	}
 	if stored != nil && spec.Pipeline != before.Pipeline && before.Pipeline == "" {
 		return spec, Fail(BadParameter, "%s has a subscription %s that is not the pipeline's: remove it first, or use another name", quote(cursor.Name), quote(cursor.Subscription))
@@ -47,9 +47,9 @@ func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, c
 		return spec, err
 	}
 	if stored != nil && spec == before {
-		return spec, mayConsume(c, cursor, stored)
+		return spec, authorizeConsume(c, cursor, stored)
 	}
-	return spec, mayManage(c, cursor, stored)
+	return spec, authorizeManage(c, cursor, stored)
 }
 
 // checkDeadLetter fills in the default dead-letter stream, and refuses one that the caller may not write to.
@@ -75,5 +75,5 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 		return Fail(WrongScope, "deadLetter %s: dead messages stay in the scope of their subscription", quote(spec.DeadLetter)).
 			WithHelp("Leave `deadLetter` out, or choose a name that the fabric does not have.")
 	}
-	return mayTakeDeadLetters(c, spec.DeadLetter)
+	return checkDeadLetterStream(c, spec.DeadLetter)
 }

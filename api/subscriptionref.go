@@ -10,13 +10,13 @@ import (
 type subscriptionRef struct {
 	*stream.Cursor                         // not loaded
 	global         *partition.Subscription // set by resolve if the subscription is global: shared by all locations
-	coordinator    *partition.Coordinator  // of the fabric
+	coordinator    *partition.Coordinator  // the fabric's coordinator
 }
 
 // locate returns a reference to a subscription, if the caller may read its
 // stream.
 func (s Streams) locate(c *Call, streamName, name string) (*subscriptionRef, error) {
-	v, coll, err := streamFor(c, streamName, policy.Read)
+	v, coll, err := openStream(c, streamName, policy.Read)
 	if err != nil {
 		return nil, err
 	}
@@ -25,8 +25,7 @@ func (s Streams) locate(c *Call, streamName, name string) (*subscriptionRef, err
 	return &subscriptionRef{Cursor: stream.NewLog(c.Fabric, streamName, coll.ID()).Cursor(name), coordinator: coordinator}, err
 }
 
-// resolve is locate for a caller that has to pass mayManage or mayConsume. A subscription that does not exist passes, and the verb
-// reports that.
+// resolve is locate followed by authorize, which is authorizeManage or authorizeConsume. A subscription that does not exist passes, and the caller reports that it is missing.
 func (s Streams) resolve(c *Call, streamName, name string, authorize func(*Call, *stream.Cursor, *SubscriptionSpec) error) (*subscriptionRef, error) {
 	ref, err := s.locate(c, streamName, name)
 	if err != nil {
@@ -75,5 +74,5 @@ func loadToManage(c *Call, cursor *stream.Cursor) error {
 	if err := cursor.LoadExisting(); err != nil {
 		return err
 	}
-	return mayManage(c, cursor, &cursor.Spec)
+	return authorizeManage(c, cursor, &cursor.Spec)
 }

@@ -59,8 +59,8 @@ func refuseWorkerSubscription(stream, name string, stored *SubscriptionSpec) err
 	return nil
 }
 
-// mayManage refuses callers who may not create, change, move or remove a subscription.
-func mayManage(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
+// authorizeManage refuses callers who may not create, change, move or remove a subscription.
+func authorizeManage(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
 	name := cursor.Subscription
 	if name == c.OwnSubscription {
 		return nil
@@ -83,13 +83,13 @@ func mayManage(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
 	return nil
 }
 
-// mayConsume refuses callers who may not receive or acknowledge the messages of a subscription.
-func mayConsume(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
+// authorizeConsume refuses callers who may not receive or acknowledge the messages of a subscription.
+func authorizeConsume(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
 	switch {
 	case cursor.Subscription == c.OwnSubscription:
 		return nil
 	case stored != nil && (stored.Private || IsSessionSubscription(cursor.Subscription)):
-		return mayManage(c, cursor, stored)
+		return authorizeManage(c, cursor, stored)
 	}
 	return refuseWorkerSubscription(cursor.Name, cursor.Subscription, stored)
 }

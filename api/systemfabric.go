@@ -26,14 +26,14 @@ func awaitSystemFabric(ctx context.Context, s *Service, c *Call, e *Envelope) (*
 		if _, tenantErr := s.tenancy().Get(tenant); tenantErr != nil {
 			return nil, cmp.Or(err, tenantErr)
 		}
-		if err := pauseForSystem(ctx, s, tenant); err != nil {
+		if err := sleepForSystemFabric(ctx, s, tenant); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// pauseForSystem waits between two checks for a tenant's fabric _system. It fails when ctx ends.
-func pauseForSystem(ctx context.Context, s *Service, tenant string) error {
+// sleepForSystemFabric waits between two checks for a tenant's fabric _system. It fails when ctx ends.
+func sleepForSystemFabric(ctx context.Context, s *Service, tenant string) error {
 	if env.Sleep(ctx, s.clock, systemPollInterval) != nil {
 		return Fail(ReadOnly, "tenant %s is new at this location, and its fabric _system is still on the way", quote(tenant))
 	}

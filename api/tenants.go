@@ -19,9 +19,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// writeWork estimates the processor time that a write uses while its request
+// writeCPUEstimate estimates the processor time that a write uses while its request
 // waits for the disk.
-const writeWork = 40 * time.Microsecond
+const writeCPUEstimate = 40 * time.Microsecond
 
 func newMeter(s *Service, cfg *Config) *metering.Meter {
 	clock, cores := cfg.Env.Clock, cfg.Cores
@@ -43,15 +43,15 @@ func CheckEgress(c *Call) error { return limitError(c, c.work.CheckEgress()) }
 // CheckStorage fails if the tenant of the call has reached its storage limit.
 func (c *Call) CheckStorage() error { return limitError(c, c.work.CheckStorage()) }
 
-// CheckGrowth fails if the background work of a tenant may store no more.
+// CheckGrowth fails if a tenant's background work may not store more data.
 func (s *Service) CheckGrowth(tenant string) error {
 	return limitError(&Call{Tenant: tenant}, s.tenants.CheckGrowth(tenant))
 }
 
-// maxMeasurementAge is the largest age of the estimate of stored bytes.
+// maxMeasurementAge is how old the estimate of a tenant's stored bytes can be.
 const maxMeasurementAge = 10 * time.Second
 
-// limitError translates an exceeded limit into an error of the catalogue.
+// limitError translates a *metering.LimitError into an API error with a retry delay.
 func limitError(c *Call, err error) error {
 	var e *metering.LimitError
 	if !errors.As(err, &e) {
@@ -77,12 +77,12 @@ func RateLimitDelay(err error) time.Duration {
 
 // MeasureTenants updates the stored bytes of tenants that wrote, and forgets tenants that have been idle for a day.
 func (s *Service) MeasureTenants() {
-	s.tenants.Measure(func(tenant string) int64 { return storedBy(s.planet, tenant) })
+	s.tenants.Measure(func(tenant string) int64 { return estimateStoredBytes(s.planet, tenant) })
 	s.tenants.Forget(24 * time.Hour)
 }
 
-// storedBy estimates the size of a tenant's documents at this location, as JSON, and adds that of its static files and state tables.
-func storedBy(fabrics Fabrics, tenant string) (total int64) {
+// estimateStoredBytes estimates the size of a tenant's documents at this location, as JSON, and adds that of its static files and state tables.
+func estimateStoredBytes(fabrics Fabrics, tenant string) (total int64) {
 	for _, name := range withRegions(fabrics.ListFabrics(tenant)) {
 		f, err := fabrics.Fabric(tenant, name)
 		if err != nil {
@@ -95,15 +95,15 @@ func storedBy(fabrics Fabrics, tenant string) (total int64) {
 			}
 		}
 		total += site.StoredBytes(v)
-		cells, _ := f.Streams().Tables().TotalBytes(v) // as with collections, what cannot be read is not charged
-		live, _ := livequery.StateBytes(f.Streams().Tables(), v)
-		total += max(0, cells-live) // live queries are not charged, or a reader could use up the storage of writers
+		stateBytes, _ := f.Streams().Tables().TotalBytes(v) // as with collections, what cannot be read is not charged
+		liveQueryBytes, _ := livequery.StateBytes(f.Streams().Tables(), v)
+		total += max(0, stateBytes-liveQueryBytes) // live queries are not charged, or a reader could use up the storage of writers
 		shut(v)
 	}
 	return total
 }
 
-// estimateSize estimates the size of a collection from the documents at both of its ends.
+// estimateSize estimates the size of a collection by sampling its first and last documents.
 func estimateSize(v *fabric.View, collection string) int64 {
 	const maxDocuments, maxBytes = 32, 1 << 20 // documents and bytes at each end
 	n, err := v.Count(collection)
@@ -178,11 +178,11 @@ type Usage struct {
 	Tenant string
 	Plan   string // empty for none
 	History
-	Limits []LimitUse
+	Limits []LimitUsage
 }
 
-// LimitUse is the current use of a limit. Max is 0 if there is no limit.
-type LimitUse struct {
+// LimitUsage is the current use of a limit. Max is 0 if there is no limit.
+type LimitUsage struct {
 	Name, Unit string
 	Used, Max  int64
 }
@@ -206,7 +206,7 @@ func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 	if s.FlushFollowers != nil {
 		c.work.Wait(context.Background(), s.FlushFollowers)
 	}
-	u = Usage{Tenant: tenant, Plan: plan.Name, Limits: limitUse(s, tenant)}
+	u = Usage{Tenant: tenant, Plan: plan.Name, Limits: limitUsage(s, tenant)}
 	u.History, err = s.planet.History(tenant, span)
 	return u, orNil(err)
 }

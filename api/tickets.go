@@ -22,16 +22,16 @@ type TicketRequest struct {
 }
 
 // Ticket makes a ticket for the fabric of the call.
-func (s *Service) Ticket(ctx context.Context, c *Call, e *Envelope, w TicketRequest) (Ticket, error) {
+func (s *Service) Ticket(ctx context.Context, c *Call, e *Envelope, request TicketRequest) (Ticket, error) {
 	if c.Tenant != c.Identity.Tenant {
 		return Ticket{}, Fail(Forbidden, "a ticket can only be created for a fabric of the caller's own tenant")
 	}
-	life := access.ScopeLife
-	if w.Seconds != 0 {
-		life = time.Duration(w.Seconds) * time.Second
+	life := access.DefaultScopeLifetime
+	if request.Seconds != 0 {
+		life = time.Duration(request.Seconds) * time.Second
 	}
-	scope := access.Scope{Fabric: c.FabricName, Roles: w.Roles, Attributes: w.Attributes}
-	authorization, err := e.ownAuthorization(ctx, s)
+	scope := access.Scope{Fabric: c.FabricName, Roles: request.Roles, Attributes: request.Attributes}
+	authorization, err := e.nativeAuthorization(ctx, s)
 	if err != nil {
 		return Ticket{}, err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// maxUnplacedBytes ends a page of unplaced rows.
+// maxUnplacedBytes is the size at which a page of unplaced rows is full.
 const maxUnplacedBytes = 16 << 20
 
 // UnplacedRows are rows that belong in regions but are stored in the parent fabric, because another location concurrently created
@@ -18,7 +18,7 @@ type UnplacedRows struct {
 	Collection string
 }
 
-func (u UnplacedRows) possible() (bool, error) {
+func (u UnplacedRows) canExist() (bool, error) {
 	if err := u.Call.open(u.Collection); err != nil {
 		return false, err
 	}
@@ -31,7 +31,7 @@ func (u UnplacedRows) possible() (bool, error) {
 
 // List returns a page of rows, after skipping offset rows. The last page is empty.
 func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value, err error) {
-	if possible, err := u.possible(); err != nil || !possible {
+	if possible, err := u.canExist(); err != nil || !possible {
 		return nil, err
 	}
 	v := u.Call.Fabric.View()
@@ -56,7 +56,7 @@ func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value,
 
 // Remove removes the rows. Those in regions stay.
 func (u UnplacedRows) Remove(ctx context.Context) error {
-	if possible, err := u.possible(); err != nil || !possible {
+	if possible, err := u.canExist(); err != nil || !possible {
 		return err
 	}
 	if err := requireUnrestricted(u.Call, u.Collection); err != nil {

@@ -37,7 +37,7 @@ func (s *Service) CheckLocations(names []string) error { return knownLocations(s
 // CheckName applies the rules for the names of collections to another kind of object. system allows a leading underscore.
 func CheckName(kind, name string, system bool) error { return checkName(kind, name, system) }
 
-// Observe adds writes that the reply shows to the caller's session.
+// Observe merges the version vector of the writes that the reply shows into the caller's session.
 func (c *Call) Observe(v clock.Vector) { c.saw(v) }
 
 // ObserveDurable waits until the contents of a view are durable, and adds them to the caller's session.

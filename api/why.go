@@ -22,7 +22,7 @@ type SourceWrite struct {
 	Paths [][]string
 }
 
-// LostWrite is a write that lost to a concurrent one. Restore names it for Service.Restore.
+// LostWrite is a write that lost to a concurrent one. Its field Restore is the id to pass to Service.Restore.
 type LostWrite struct {
 	Restore string
 	Conflict

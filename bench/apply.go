@@ -81,7 +81,7 @@ func (l *savedLog) commit(o Options) (seconds float64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	seconds = cpuAtRest() - began
+	seconds = cpuOnceIdle() - began
 	return seconds, l.save(sender.Core(), receiver.Seen().At(sender.Core().Self()))
 }
 
@@ -121,7 +121,7 @@ func (l *savedLog) apply(o Options) (seconds float64, err error) {
 	if err := l.replay(c.Fabric); err != nil {
 		return 0, err
 	}
-	seconds = cpuAtRest() - began
+	seconds = cpuOnceIdle() - began
 	after, err := receiver.count(benchDocuments)
 	if err == nil && after-before != l.inserts {
 		err = fmt.Errorf("%d documents were committed, but %d applied", l.inserts, after-before)
@@ -152,8 +152,8 @@ func (l *savedLog) replay(f *fabric.Fabric) error {
 	return f.Flush(context.Background())
 }
 
-// cpuAtRest returns the processor seconds of this process once its flushes and compactions have ended, or after a minute.
-func cpuAtRest() float64 {
+// cpuOnceIdle returns the processor seconds of this process once its flushes and compactions have ended, or after a minute.
+func cpuOnceIdle() float64 {
 	const step, idleShare = 500 * time.Millisecond, 0.05
 	for range time.Minute / step {
 		before := cpu()

@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	backfillBatch = 1000 // messages of one transaction
-	backfillPoll  = 250 * time.Millisecond
-	backfillStall = 2 * time.Minute // a pipeline that takes no event for so long has failed
-	// eventsBegin is the event time of the first event: a midnight in the past, in Unix milliseconds.
-	eventsBegin = 1_767_225_600_000
+	backfillBatch        = 1000 // messages of one transaction
+	backfillPollInterval = 250 * time.Millisecond
+	backfillStallTimeout = 2 * time.Minute // a pipeline that processes no event for this long has failed
+	// firstEventTimeMs is the event time of the first event: a midnight in the past, in Unix milliseconds.
+	firstEventTimeMs = 1_767_225_600_000
 )
 
 // publishAll fills a new stream, and returns the number of its messages.
 func publishAll(s *api.Service, name string, messages iter.Seq[api.StreamMessage]) (count int, err error) {
-	if err := stream(s, name); err != nil {
+	if err := createStream(s, name); err != nil {
 		return 0, err
 	}
 	var batch []api.StreamMessage
@@ -52,7 +52,7 @@ func backfill(s *api.Service, name, program string, events int) (seconds float64
 	}
 	before := cpu()
 	if _, err = pipelines.Of(s).Deploy(context.Background(), c, pipelines.DeployRequest{Name: name, Text: program, Active: true}); err == nil {
-		info, err = awaitEvents(s, name, events, backfillPoll)
+		info, err = awaitEvents(s, name, events, backfillPollInterval)
 	}
 	return cpu() - before, info, err
 }
@@ -61,7 +61,7 @@ func backfill(s *api.Service, name, program string, events int) (seconds float64
 func awaitEvents(s *api.Service, name string, events int, poll time.Duration) (info pipelines.Info, err error) {
 	for progressed := time.Now(); ; time.Sleep(poll) {
 		c, err := begin(s)
-		taken := info.Counts.Events
+		processed := info.Counts.Events
 		if err == nil {
 			info, err = pipelines.Of(s).Get(context.Background(), c, name)
 		}
@@ -72,10 +72,10 @@ func awaitEvents(s *api.Service, name string, events int, poll time.Duration) (i
 			return info, fmt.Errorf("pipeline %s has %d faults and %d late events", name, info.Counts.Faults, info.Counts.Late)
 		case info.Counts.Events == uint64(events):
 			return info, nil
-		case info.Counts.Events > taken:
+		case info.Counts.Events > processed:
 			progressed = time.Now()
-		case time.Since(progressed) > backfillStall:
-			return info, fmt.Errorf("pipeline %s stands at %d of %d events: %s", name, taken, events, info.BlockedReason)
+		case time.Since(progressed) > backfillStallTimeout:
+			return info, fmt.Errorf("pipeline %s stands at %d of %d events: %s", name, processed, events, info.BlockedReason)
 		}
 	}
 }

@@ -16,9 +16,8 @@ const (
 	copyPollInterval  = 20 * time.Millisecond
 )
 
-// born measures how soon a new location is usable. It fills a fabric (database) at one
-// location, starts a second one, adds that to the fabric, and uses it over HTTP
-// from the first moment.
+// born is the new-location workload: it measures how soon a new location is usable. It fills a fabric (database) at one
+// location, starts a second one, adds that to the fabric, and uses it over HTTP from the first moment.
 func born(o Options) (r Result, err error) {
 	r.Name = "born"
 	dir, tempDir, err := folder(o.Dir)

@@ -2,39 +2,39 @@ package bench
 
 import "slices"
 
-// comparisonTables hold the main targets for speed, and the figures from which their ratios come.
+// comparisonTables returns the main speed targets, and the measurements behind their ratios.
 func comparisonTables() []table {
 	return []table{{"Targets", targetRows()}, {"Both sides", bothSidesRows()}}
 }
 
 func targetRows() []row {
-	against := func(what string, target, floor float64, numerator, denominator, name string) row {
+	ratioRow := func(what string, target, floor float64, numerator, denominator, name string) row {
 		return row{what: what, unit: "x", target: target, floor: floor, value: ratio(numerator, name, denominator, name)}
 	}
-	limit := func(what, unit string, target, floor float64, workload, name string) row {
+	upperBoundRow := func(what, unit string, target, floor float64, workload, name string) row {
 		return row{what: what, unit: unit, target: target, floor: floor, limit: true, value: one(workload, name)}
 	}
 	const calls, messages = "per_second", "messages_per_second"
 	return []row{
-		against("Durable inserts over HTTP, against PostgreSQL", 1.8, 1.2, "insert-http", "postgres-insert", calls),
-		against("Durable inserts, in process, against PostgreSQL", 4, 2.7, "insert", "postgres-insert", calls),
-		against("Lookups by key over HTTP, against PostgreSQL", 0.7, 0.55, "query-point-http", "postgres-point", calls),
-		against("Lookups by index over HTTP, against PostgreSQL", 0.7, 0.55, "query-indexed-http", "postgres-indexed", calls),
-		against("Lookups by key from the Go client, against pgx", 1.5, 1, "selvedge-go-point", "postgres-go-point", calls),
-		against("Lookups by index from the Go client, against pgx", 1.5, 1, "selvedge-go-indexed", "postgres-go-indexed", calls),
-		against("Durable key-value sets, in process, against Redis", 1.2, 0.95, "kv-set", "redis-set", calls),
-		against("COLLECT with two aggregates, against PostgreSQL", 3, 1.5, "postgres-collect", "query-collect", "ms"),
-		against("Durable publishing in batches of 100, against JetStream with lazy sync", 2, 1.4, "publish", "jetstream-publish", messages),
-		against("the same, against JetStream with `sync_always`", 10, 5, "publish", "jetstream-publish-always", messages),
-		against("Ordered replay, against JetStream", 1.5, 1, "replay", "jetstream-replay", messages),
-		against("the same per processor second", 1.5, 1, "jetstream-replay", "replay", "cpu_us_per_message"),
-		against("YCSB A, against MongoDB", 1.5, 1, "selvedge-go-ycsb-a", "mongodb-go-ycsb-a", calls),
-		against("YCSB B, against MongoDB", 1.5, 1, "selvedge-go-ycsb-b", "mongodb-go-ycsb-b", calls),
-		against("YCSB E, against MongoDB", 1.5, 1, "selvedge-go-ycsb-e", "mongodb-go-ycsb-e", calls),
-		limit("WAN at 1,000/s: visibility over the one-way delay, p50", "ms", 1, 2, "visibility", "over_one_way_p50_ms"),
-		limit("WAN at 1,000/s: visibility over the one-way delay, p99", "ms", 5, 12, "visibility", "over_one_way_p99_ms"),
-		limit("Local commits while a backlog is applied: p99, relative to idle", "x", 3, 6, "catch-up", "ratio"),
-		limit("Applying a remote insert: processor time, relative to its commit", "x", 0.4, 0.7, "apply", "ratio"),
+		ratioRow("Durable inserts over HTTP, against PostgreSQL", 1.8, 1.2, "insert-http", "postgres-insert", calls),
+		ratioRow("Durable inserts, in process, against PostgreSQL", 4, 2.7, "insert", "postgres-insert", calls),
+		ratioRow("Lookups by key over HTTP, against PostgreSQL", 0.7, 0.55, "query-point-http", "postgres-point", calls),
+		ratioRow("Lookups by index over HTTP, against PostgreSQL", 0.7, 0.55, "query-indexed-http", "postgres-indexed", calls),
+		ratioRow("Lookups by key from the Go client, against pgx", 1.5, 1, "selvedge-go-point", "postgres-go-point", calls),
+		ratioRow("Lookups by index from the Go client, against pgx", 1.5, 1, "selvedge-go-indexed", "postgres-go-indexed", calls),
+		ratioRow("Durable key-value sets, in process, against Redis", 1.2, 0.95, "kv-set", "redis-set", calls),
+		ratioRow("COLLECT with two aggregates, against PostgreSQL", 3, 1.5, "postgres-collect", "query-collect", "ms"),
+		ratioRow("Durable publishing in batches of 100, against JetStream with lazy sync", 2, 1.4, "publish", "jetstream-publish", messages),
+		ratioRow("the same, against JetStream with `sync_always`", 10, 5, "publish", "jetstream-publish-always", messages),
+		ratioRow("Ordered replay, against JetStream", 1.5, 1, "replay", "jetstream-replay", messages),
+		ratioRow("the same per processor second", 1.5, 1, "jetstream-replay", "replay", "cpu_us_per_message"),
+		ratioRow("YCSB A, against MongoDB", 1.5, 1, "selvedge-go-ycsb-a", "mongodb-go-ycsb-a", calls),
+		ratioRow("YCSB B, against MongoDB", 1.5, 1, "selvedge-go-ycsb-b", "mongodb-go-ycsb-b", calls),
+		ratioRow("YCSB E, against MongoDB", 1.5, 1, "selvedge-go-ycsb-e", "mongodb-go-ycsb-e", calls),
+		upperBoundRow("WAN at 1,000/s: visibility over the one-way delay, p50", "ms", 1, 2, "visibility", "over_one_way_p50_ms"),
+		upperBoundRow("WAN at 1,000/s: visibility over the one-way delay, p99", "ms", 5, 12, "visibility", "over_one_way_p99_ms"),
+		upperBoundRow("Local commits while a backlog is applied: p99, relative to idle", "x", 3, 6, "catch-up", "ratio"),
+		upperBoundRow("Applying a remote insert: processor time, relative to its commit", "x", 0.4, 0.7, "apply", "ratio"),
 	}
 }
 
@@ -68,13 +68,13 @@ func bothSidesRows() []row {
 
 // withProcessorTime returns the row of a rate, followed by the processor time of one operation.
 func withProcessorTime(what, workload, rate string) row {
-	both := "cpu_us_per_call"
+	combinedMetric := "cpu_us_per_call"
 	if rate == "messages_per_second" {
-		both = "cpu_us_per_message"
+		combinedMetric = "cpu_us_per_message"
 	}
 	r := untargeted(what, "/s", workload, rate)
 	r.remark = func(f figures) (text string) {
-		for _, side := range []struct{ label, name string }{{"server", "server_cpu_us"}, {"client", "client_cpu_us"}, {"server and client", both}} {
+		for _, side := range []struct{ label, name string }{{"server", "server_cpu_us"}, {"client", "client_cpu_us"}, {"server and client", combinedMetric}} {
 			if us, _, ok := one(workload, side.name)(f); ok {
 				text += "; " + side.label + " " + number(us) + " µs"
 			}

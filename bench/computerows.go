@@ -2,7 +2,7 @@ package bench
 
 // computeRows are the figures for functions and pipelines, which `bench/run.sh compute` writes. Workloads named go-NAME are Go benchmarks.
 func computeRows() []row {
-	beside := func(what, phase string) row {
+	interferenceRow := func(what, phase string) row {
 		return row{what: "Short calls beside a function " + what + ": p99, relative to none", unit: "x", target: 2, limit: true, value: one("functions-beside", "ratio_"+phase)}
 	}
 	events := func(what, benchmark string, target float64) row {
@@ -15,9 +15,9 @@ func computeRows() []row {
 		{what: "First call of a function that is not in memory, p50", unit: "ms", target: 5, limit: true, value: one("functions", "cold_p50_ms")},
 		untargeted("Start of the child process", "ms", "functions", "process_start_ms"),
 		{what: "100 functions in memory", unit: "MiB", target: 64, limit: true, value: one("functions", "warm_mib")},
-		beside("that never ends", "loop"),
-		beside("in one long operation", "native"),
-		beside("that takes all memory", "bomb"),
+		interferenceRow("that never ends", "loop"),
+		interferenceRow("in one long operation", "native"),
+		interferenceRow("that takes all memory", "bomb"),
 		events("filter and projection", "Filter", 300_000),
 		events("5-second windows grouped by 10,000 keys", "TumblingWindowOf10000Keys", 150_000),
 		events("`EVERY a -> b WITHIN 5 sec` for each key", "Pattern", 100_000),

@@ -70,7 +70,7 @@ func promiseTables() []table {
 
 // roleRows measure access control, the isolation of tenants, and idle fabrics (databases).
 func roleRows() []row {
-	rise := func(kind string) row {
+	latencyIncreaseRow := func(kind string) row {
 		return row{what: "Rise of the p99 of short " + kind + "s beside a tenant at full load", unit: "ms", target: 10, limit: true,
 			value: func(f figures) (float64, float64, bool) {
 				alone, _, hasBaseline := one("tenants", kind+"_p99_ms_alone")(f)
@@ -83,8 +83,8 @@ func roleRows() []row {
 		atMost("Indexed query under a row condition, against the same filter in the query", "x", 1.2, "go-RowRule/Documents", "rule/hand"),
 		atMost("the same, sorted and projected", "x", 1.2, "go-RowRule/Projection", "rule/hand"),
 		atMost("the same, counted", "x", 1.2, "go-RowRule/Count", "rule/hand"),
-		rise("read"),
-		rise("write"),
+		latencyIncreaseRow("read"),
+		latencyIncreaseRow("write"),
 		untargeted("Processor time of 1,000 idle fabrics at one location", "thousandths of a core", "go-IdleFabrics/fra", "millicores"),
 		untargeted("the same at each of two locations", "thousandths of a core", "go-IdleFabrics/fra,syd", "millicores"),
 		atMost("Memory of an idle fabric", "KiB", 100, "go-IdleFabrics/fra", "KiB/fabric"),

@@ -21,8 +21,8 @@ const (
 	smallEvent    = `{"id":"o-1872","customer":{"name":"Ada Lovelace","city":"London"},"items":[{"sku":"a-1","count":2,"price":10},{"sku":"b-2","count":1,"price":3},{"sku":"c-3","count":3,"price":10}],"paid":true,"created":"2026-01-31T12:00:00Z"}`
 )
 
-// misbehaving lists functions that use as much time or memory as they can.
-var misbehaving = []struct{ name, code string }{
+// misbehavingFunctions lists functions that use as much time or memory as they can.
+var misbehavingFunctions = []struct{ name, code string }{
 	{"loop", `export default () => { while (true) {} }`},
 	{"native", `export default () => { const text = 'ab'.repeat(1 << 20); let n = 0; for (let i = 0; i < 1e6; i++) n += text.lastIndexOf('b' + 'b'); return n }`},
 	{"bomb", `export default () => { const all = []; while (true) all.push(new Uint8Array(1 << 18).fill(7)) }`},
@@ -65,7 +65,7 @@ func measureFunctions(o Options) (r Result, err error) {
 			return r, err
 		}
 	}
-	if err := l.coldStarts(&r); err != nil {
+	if err := l.measureColdStarts(&r); err != nil {
 		return r, err
 	}
 	child, err := childOf(os.Getpid())
@@ -86,10 +86,10 @@ func measureFunctions(o Options) (r Result, err error) {
 	return r, err
 }
 
-// coldStarts kills the function process, as the operating system may, and calls each
+// measureColdStarts kills the function process, as the operating system may, and calls each
 // function again. The first call starts the process, and each later one loads
 // one function.
-func (l *location) coldStarts(r *Result) error {
+func (l *location) measureColdStarts(r *Result) error {
 	child, err := childOf(os.Getpid())
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func childOf(parent int) (int, error) {
 	return 0, errNoChild
 }
 
-// besideOthers measures short calls while another function saturates the processor.
+// besideOthers is the noisy-neighbour workload: it measures short calls while another function saturates the processor.
 func besideOthers(o Options) (r Result, err error) {
 	r.Name = "functions-beside"
 	l, err := startFunctions(o)
@@ -164,58 +164,58 @@ func besideOthers(o Options) (r Result, err error) {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
-	const called = 10
-	for i := range int64(called) {
+	const functionCount = 10
+	for i := range int64(functionCount) {
 		if err := l.deploy(smallFunctionName(i), smallFunction); err != nil {
 			return r, err
 		}
 	}
 	r.set("rate", float64(o.Rate))
-	l.shortCalls(o, &r, called, "alone")
-	for _, f := range misbehaving {
+	l.measureShortCalls(o, &r, functionCount, "alone")
+	for _, f := range misbehavingFunctions {
 		if err := l.deploy(f.name, f.code); err != nil {
 			return r, err
 		}
 		var stop atomic.Bool
-		var stopped latencies
+		var timeToAbort latencies
 		var group sync.WaitGroup
 		group.Go(func() {
 			for !stop.Load() {
 				began := time.Now()
 				if err := l.callFunction(f.name); err != nil {
-					stopped.add(time.Since(began))
+					timeToAbort.add(time.Since(began))
 				}
 			}
 		})
-		l.shortCalls(o, &r, called, f.name)
+		l.measureShortCalls(o, &r, functionCount, f.name)
 		stop.Store(true)
 		group.Wait()
-		r.set("stopped_after_ms_"+f.name, stopped.at(0.5))
+		r.set("stopped_after_ms_"+f.name, timeToAbort.at(0.5))
 		r.set("ratio_"+f.name, r.Figures["p99_ms_"+f.name]/r.Figures["p99_ms_alone"])
 	}
 	return r, nil
 }
 
-// shortCalls measures calls of small functions at a steady rate.
-func (l *location) shortCalls(o Options, r *Result, functions int64, phase string) {
-	var took latencies
+// measureShortCalls measures calls of small functions at a steady rate.
+func (l *location) measureShortCalls(o Options, r *Result, functions int64, phase string) {
+	var latency latencies
 	var failed atomic.Int64
-	var last atomic.Pointer[error]
+	var lastErr atomic.Pointer[error]
 	call := func(i int64, planned time.Time) {
 		if err := l.callFunction(smallFunctionName(i % functions)); err != nil {
-			last.Store(&err)
+			lastErr.Store(&err)
 			failed.Add(1)
 		}
-		took.add(time.Since(planned))
+		latency.add(time.Since(planned))
 	}
 	openLoop(o.Rate, o.Warmup, call)
-	took.clear()
+	latency.clear()
 	failed.Store(0)
 	openLoop(o.Rate, o.Duration, call)
-	r.set("p50_ms_"+phase, took.at(0.5))
-	r.set("p99_ms_"+phase, took.at(0.99))
+	r.set("p50_ms_"+phase, latency.at(0.5))
+	r.set("p99_ms_"+phase, latency.at(0.99))
 	r.set("failed_"+phase, float64(failed.Load()))
-	if err := last.Load(); err != nil {
+	if err := lastErr.Load(); err != nil {
 		r.note("failed_"+phase, (*err).Error())
 	}
 }

@@ -27,7 +27,7 @@ func readings(events, keys int) iter.Seq[api.StreamMessage] {
 	return func(yield func(api.StreamMessage) bool) {
 		random := rand.New(rand.NewPCG(1, 0))
 		for i := range int64(events) {
-			m := api.StreamMessage{JSON: true, Key: fmt.Sprintf("device-%08d", random.IntN(keys)), EventTime: eventsBegin + i/10}
+			m := api.StreamMessage{JSON: true, Key: fmt.Sprintf("device-%08d", random.IntN(keys)), EventTime: firstEventTimeMs + i/10}
 			m.Payload = fmt.Appendf(nil, `{"at":%d,"device":"%s","site":"assembly-hall-2","v":%d}`, m.EventTime, m.Key, 100+random.IntN(900))
 			if !yield(m) {
 				return
@@ -53,7 +53,7 @@ func keyedState(l *location, o Options) (r Result, err error) {
 	}
 	r.set("events_per_core_second", float64(events)/seconds)
 	r.set("cpu_seconds", seconds)
-	var took latencies
+	var latency latencies
 	for m := range readings(singleEvents, o.Keys) {
 		began := time.Now()
 		if events, err = events+1, publishTo(l.service, readingsStream, []api.StreamMessage{m}); err == nil {
@@ -62,9 +62,9 @@ func keyedState(l *location, o Options) (r Result, err error) {
 		if err != nil {
 			return r, err
 		}
-		took.add(time.Since(began))
+		latency.add(time.Since(began))
 	}
-	r.set("single_p50_ms", took.at(0.5))
+	r.set("single_p50_ms", latency.at(0.5))
 	if _, peak, err := memory(os.Getpid()); err == nil { // available only on Linux
 		r.set("peak_mib", peak)
 	}

@@ -4,7 +4,7 @@ import "slices"
 
 // mqttRows are the figures that `bench/run.sh mqtt` writes.
 func mqttRows() []row {
-	beside := func(what, unit, workload string) []row {
+	mosquittoRows := func(what, unit, workload string) []row {
 		return []row{
 			{what: what + ", against Mosquitto", unit: "x", target: 0.5, value: ratio("mqtt-"+workload, "per_second", "mosquitto-"+workload, "per_second")},
 			untargeted("the same: Selvedge", unit, "mqtt-"+workload, "per_second"),
@@ -18,9 +18,9 @@ func mqttRows() []row {
 			untargeted("the same: time until PUBACK, p50", "ms", "mqtt-fleet", "p50_ms"),
 			untargeted("the same: time until PUBACK, p99", "ms", "mqtt-fleet", "p99_ms"),
 		},
-		beside("Durable publishing, 20 messages in flight on each connection", "/s", "publish"),
-		beside("Durable publishing, one message in flight on each connection", "/s", "publish-single"),
-		beside("Fan-out to 1,000 clean sessions", "deliveries/s", "fan-out"),
-		beside("Fan-out to 1,000 persistent sessions", "deliveries/s", "fan-out-persistent"),
+		mosquittoRows("Durable publishing, 20 messages in flight on each connection", "/s", "publish"),
+		mosquittoRows("Durable publishing, one message in flight on each connection", "/s", "publish-single"),
+		mosquittoRows("Fan-out to 1,000 clean sessions", "deliveries/s", "fan-out"),
+		mosquittoRows("Fan-out to 1,000 persistent sessions", "deliveries/s", "fan-out-persistent"),
 	)
 }

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	nexmarkRate   = 1000 // events per second of event time
-	nexmarkEvents = 100_000
-	nexmarkStep   = 5000 // events per transaction, as at a real location
+	nexmarkRate      = 1000 // events per second of event time
+	nexmarkEvents    = 100_000
+	nexmarkBatchSize = 5000 // events per transaction, as at a real location
 )
 
 // nexmarkQueries measures how many events each Nexmark query processes per
@@ -33,13 +33,13 @@ func nexmarkQueries(o Options) (r Result, err error) {
 		if err := nexmarkPass(plan, input); err != nil { // warms up
 			return r, err
 		}
-		passes, began, used := 0, time.Now(), cpu()
+		passes, began, cpuBefore := 0, time.Now(), cpu()
 		for ; passes == 0 || time.Since(began) < o.Duration; passes++ {
 			if err := nexmarkPass(plan, input); err != nil {
 				return r, err
 			}
 		}
-		r.set(q.Name+"_events_per_core_second", float64(passes*len(input))/(cpu()-used))
+		r.set(q.Name+"_events_per_core_second", float64(passes*len(input))/(cpu()-cpuBefore))
 	}
 	return r, nil
 }
@@ -54,7 +54,7 @@ func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
 		return err
 	}
 	for len(events) > 0 {
-		out := run.Do(&flow.Step{Events: events[:min(len(events), nexmarkStep)], Now: events[0].At})
+		out := run.Do(&flow.Step{Events: events[:min(len(events), nexmarkBatchSize)], Now: events[0].At})
 		if len(out.Faults) > 0 {
 			return out.Faults[0].Err
 		}

@@ -24,7 +24,7 @@ var auctionStreams = []nexmark.Stream{nexmark.Persons, nexmark.Auctions, nexmark
 // auctionEvents generates Nexmark events, and yields those that belong to the named stream.
 func auctionEvents(name nexmark.Stream, events int) iter.Seq[api.StreamMessage] {
 	return func(yield func(api.StreamMessage) bool) {
-		g := nexmark.New(1, eventsBegin, auctionRate)
+		g := nexmark.New(1, firstEventTimeMs, auctionRate)
 		for i := range events + 2*burstEvents {
 			e := g.Next()
 			if i >= events {

@@ -24,10 +24,10 @@ const (
 // pipelineFixture is a location with the passThrough pipeline, and a reader of its results.
 type pipelineFixture struct {
 	*location
-	began  time.Time
-	took   latencies
-	read   atomic.Int64
-	failed atomic.Pointer[error]
+	began       time.Time
+	latency     latencies
+	resultsRead atomic.Int64
+	firstErr    atomic.Pointer[error]
 }
 
 // measurePipelines measures the latency from an event until its result is committed
@@ -44,21 +44,21 @@ func measurePipelines(l *location, o Options) (r Result, err error) {
 	p := &pipelineFixture{location: l, began: time.Now()}
 	ctx, cancel := context.WithCancel(context.Background())
 	var reading sync.WaitGroup
-	reading.Go(func() { p.fail(p.follow(ctx)) })
+	reading.Go(func() { p.fail(p.readResults(ctx)) })
 	defer reading.Wait()
 	defer cancel()
-	if err := p.atRate(o, &r, "idle", idleRate, 1); err != nil {
+	if err := p.measureAtRate(o, &r, "idle", idleRate, 1); err != nil {
 		return r, err
 	}
-	rate, err := p.maxRate(o, &r)
+	rate, err := p.measureMaxRate(o, &r)
 	if err != nil {
 		return r, err
 	}
-	return r, p.atRate(o, &r, "half", int(rate)/2/batchSize, batchSize)
+	return r, p.measureAtRate(o, &r, "half", int(rate)/2/batchSize, batchSize)
 }
 
-// follow reads results until the context ends.
-func (p *pipelineFixture) follow(ctx context.Context) error {
+// readResults reads results until the context ends.
+func (p *pipelineFixture) readResults(ctx context.Context) error {
 	c, err := begin(p.service)
 	if err != nil {
 		return err
@@ -74,8 +74,8 @@ func (p *pipelineFixture) follow(ctx context.Context) error {
 		if parseErr != nil {
 			return fmt.Errorf("the result %s: %w", m.Payload, parseErr)
 		}
-		p.took.add(time.Since(p.began) - time.Duration(at)*time.Microsecond)
-		p.read.Add(1)
+		p.latency.add(time.Since(p.began) - time.Duration(at)*time.Microsecond)
+		p.resultsRead.Add(1)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -85,7 +85,7 @@ func (p *pipelineFixture) follow(ctx context.Context) error {
 
 func (p *pipelineFixture) fail(err error) {
 	if err != nil {
-		p.failed.CompareAndSwap(nil, &err)
+		p.firstErr.CompareAndSwap(nil, &err)
 	}
 }
 
@@ -103,53 +103,53 @@ func (p *pipelineFixture) publish(planned time.Time, n int) error {
 	return err
 }
 
-// await waits until a given number of results were read.
-func (p *pipelineFixture) await(n int64) error {
-	for deadline := time.Now().Add(time.Minute); p.read.Load() < n; time.Sleep(time.Millisecond) {
-		if failed := p.failed.Load(); failed != nil {
+// awaitResults waits until a given number of results were read.
+func (p *pipelineFixture) awaitResults(n int64) error {
+	for deadline := time.Now().Add(time.Minute); p.resultsRead.Load() < n; time.Sleep(time.Millisecond) {
+		if failed := p.firstErr.Load(); failed != nil {
 			return *failed
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d of %d results came", p.read.Load(), n)
+			return fmt.Errorf("%d of %d results came", p.resultsRead.Load(), n)
 		}
 	}
 	return nil
 }
 
-// atRate publishes rate batches per second, and records the latencies under the name of the phase.
-func (p *pipelineFixture) atRate(o Options, r *Result, phase string, rate, batch int) error {
-	published := p.read.Load()
+// measureAtRate publishes rate batches per second, and records the latencies under the name of the phase.
+func (p *pipelineFixture) measureAtRate(o Options, r *Result, phase string, rate, batch int) error {
+	published := p.resultsRead.Load()
 	work := func(_ int64, planned time.Time) { p.fail(p.publish(planned, batch)) }
 	for _, part := range []time.Duration{o.Warmup, o.Duration} {
-		p.took.clear()
+		p.latency.clear()
 		openLoop(rate, part, work)
 		published += int64(batch) * planned(rate, part)
-		if err := p.await(published); err != nil {
+		if err := p.awaitResults(published); err != nil {
 			return err
 		}
 	}
 	r.set("rate_"+phase, float64(rate*batch))
-	r.set("p50_ms_"+phase, p.took.at(0.5))
-	r.set("p99_ms_"+phase, p.took.at(0.99))
+	r.set("p50_ms_"+phase, p.latency.at(0.5))
+	r.set("p99_ms_"+phase, p.latency.at(0.99))
 	return nil
 }
 
-// maxRate publishes as fast as it can, and returns the results per second,
+// measureMaxRate publishes as fast as it can, and returns the results per second,
 // measured until the last one arrives.
-func (p *pipelineFixture) maxRate(o Options, r *Result) (float64, error) {
-	before, began, cpuBefore := p.read.Load(), time.Now(), cpu()
+func (p *pipelineFixture) measureMaxRate(o Options, r *Result) (float64, error) {
+	before, began, cpuBefore := p.resultsRead.Load(), time.Now(), cpu()
 	var published atomic.Int64
 	var group sync.WaitGroup
 	for range 4 {
 		group.Go(func() {
-			for time.Since(began) < o.Duration && p.failed.Load() == nil {
+			for time.Since(began) < o.Duration && p.firstErr.Load() == nil {
 				p.fail(p.publish(time.Now(), batchSize))
 				published.Add(batchSize)
 			}
 		})
 	}
 	group.Wait()
-	if err := p.await(before + published.Load()); err != nil {
+	if err := p.awaitResults(before + published.Load()); err != nil {
 		return 0, err
 	}
 	rate := float64(published.Load()) / time.Since(began).Seconds()

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-const outsiderRequests = 21 // of each kind; the median counts
+const outsiderRequests = 21 // requests of each kind; the median is reported
 
 // outsider is a location that does not store the region (the rows that are restricted to some locations).
 // Its requests do not use package client, which would send them straight to a location of the region.

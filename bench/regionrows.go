@@ -17,15 +17,15 @@ func regionWorkloads() []Workload {
 // regionRows are the report rows for the results of bench/regions.sh. An outsider is a location that does not store the region.
 // A receipt collects the confirmations that one person's data is erased.
 func regionRows() []row {
-	within := func(workload, name, by string) func(figures) (float64, float64, bool) {
-		return ratio(workload, name, workload, by)
+	ratioWithin := func(workload, name, denominator string) func(figures) (float64, float64, bool) {
+		return ratio(workload, name, workload, denominator)
 	}
 	return []row{
-		{what: "Bytes at an outsider, region under load against idle", unit: "x", target: 1.05, floor: 1.1, limit: true, value: within("region-outsider", "loaded_bytes", "idle_bytes")},
-		{what: "Processor time at an outsider, likewise", unit: "x", target: 1.05, floor: 1.1, limit: true, value: within("region-outsider", "loaded_cpu_ms", "idle_cpu_ms")},
-		{what: "Regional against plain inserts, in process", unit: "x", target: 0.9, floor: 0.8, value: within("region-writes", "regional_per_second", "plain_per_second")},
-		{what: "Regional against plain inserts, over HTTP", unit: "x", target: 0.9, floor: 0.8, value: within("region-writes", "regional_http_per_second", "plain_http_per_second")},
-		{what: "200 locations: writes in 40 regions against one fabric", unit: "x", target: 20, value: within("region-scale", "regions_per_second", "fabric_per_second")},
+		{what: "Bytes at an outsider, region under load against idle", unit: "x", target: 1.05, floor: 1.1, limit: true, value: ratioWithin("region-outsider", "loaded_bytes", "idle_bytes")},
+		{what: "Processor time at an outsider, likewise", unit: "x", target: 1.05, floor: 1.1, limit: true, value: ratioWithin("region-outsider", "loaded_cpu_ms", "idle_cpu_ms")},
+		{what: "Regional against plain inserts, in process", unit: "x", target: 0.9, floor: 0.8, value: ratioWithin("region-writes", "regional_per_second", "plain_per_second")},
+		{what: "Regional against plain inserts, over HTTP", unit: "x", target: 0.9, floor: 0.8, value: ratioWithin("region-writes", "regional_http_per_second", "plain_http_per_second")},
+		{what: "200 locations: writes in 40 regions against one fabric", unit: "x", target: 20, value: ratioWithin("region-scale", "regions_per_second", "fabric_per_second")},
 		untargeted("Writes in one fabric", "/s", "region-scale", "fabric_per_second"),
 		untargeted("Writes in 40 regions", "/s", "region-scale", "regions_per_second"),
 		untargeted("Processor time of a write in one fabric", "ms", "region-scale", "fabric_cpu_ms_per_write"),

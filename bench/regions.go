@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	placedOrders   = "orders" // a collection of _system; each order is stored in the region of its customer
-	homeRegion     = "eu"
-	customers      = 10_000
-	orderStatuses  = 10
-	regionRounds   = 3 // of each side of a comparison
-	regionPoll     = 50 * time.Millisecond
-	regionsTimeout = 30 * time.Minute // for a whole workload
+	placedOrders       = "orders" // a collection of _system; each order is stored in the region of its customer
+	homeRegion         = "eu"
+	customers          = 10_000
+	orderStatuses      = 10
+	regionRounds       = 3 // rounds for each side of a comparison
+	regionPollInterval = 50 * time.Millisecond
+	regionsTimeout     = 30 * time.Minute // for a whole workload
 )
 
 // regionRun is the cluster and the result of one workload with regions. A region is a child fabric that only some locations store.
@@ -125,8 +125,8 @@ func (p replica) insert(ctx context.Context, i int64) error {
 	return err
 }
 
-// subjectOrders is how many documents fill gives each customer.
-const subjectOrders = 100
+// ordersPerCustomer is how many documents fill gives each customer.
+const ordersPerCustomer = 100
 
 // fill inserts the orders with the numbers in [from, to).
 func (p replica) fill(ctx context.Context, from, to int64) error {
@@ -135,7 +135,7 @@ func (p replica) fill(ctx context.Context, from, to int64) error {
 		c, err := p.begin(ctx)
 		docs := make([]value.Value, min(batch, to-from))
 		for i := from; err == nil && i < min(from+batch, to); i++ {
-			docs[i-from], err = value.Parse(p.order(i, i/subjectOrders), value.DefaultLimits)
+			docs[i-from], err = value.Parse(p.order(i, i/ordersPerCustomer), value.DefaultLimits)
 		}
 		if err != nil {
 			return err
@@ -178,19 +178,19 @@ func awaitCount(ctx context.Context, replicas []replica, want int64) error {
 
 // awaitSuccess repeats a check until it passes, and returns its last error after catchUpTimeout.
 func awaitSuccess(check func() error) error {
-	for began := time.Now(); ; time.Sleep(regionPoll) {
+	for began := time.Now(); ; time.Sleep(regionPollInterval) {
 		if err := check(); err == nil || time.Since(began) > catchUpTimeout {
 			return err
 		}
 	}
 }
 
-// samples are the figures of several rounds, by name.
+// samples holds the measurements of several rounds, by metric name.
 type samples map[string][]float64
 
 func (s samples) add(name string, v float64) { s[name] = append(s[name], v) }
 
-// report sets the median and the spread of each figure.
+// report sets the median and the spread (maximum minus minimum) of each metric.
 func (s samples) report(r *Result) {
 	for name, list := range s {
 		slices.Sort(list)

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
+// regionSize is the number of locations in each region.
 const regionSize = 5
 
 // regionScale writes at all locations: first to one fabric, then to regions of neighbours by longitude.
@@ -41,12 +42,12 @@ func regionScale(ctx context.Context, r *regionRun) error {
 		}
 		regions, scopes = append(regions, spec), append(scopes, r.members(spec))
 	}
-	began, used := time.Now(), cpu()
+	began, cpuBefore := time.Now(), cpu()
 	if _, err := r.createRegions(ctx, regions...); err != nil {
 		return err
 	}
 	r.result.set("regions_ready_seconds", time.Since(began).Seconds())
-	r.result.set("regions_ready_cpu_seconds", cpu()-used)
+	r.result.set("regions_ready_cpu_seconds", cpu()-cpuBefore)
 	fmt.Fprintf(os.Stderr, "%d regions are ready after %v\n", len(regions), time.Since(began).Round(time.Second))
 	if err := r.writeToScopes(ctx, "regions", scopes); err != nil {
 		return err
@@ -91,9 +92,9 @@ func (r *regionRun) writeToScopes(ctx context.Context, name string, replicas [][
 		}
 	}
 	time.Sleep(r.Warmup)
-	began, used := time.Now(), cpu()
+	began, cpuBefore := time.Now(), cpu()
 	time.Sleep(min(r.Duration, maxIdleMeasurement))
-	r.result.set(name+"_idle_cores", (cpu()-used)/time.Since(began).Seconds())
+	r.result.set(name+"_idle_cores", (cpu()-cpuBefore)/time.Since(began).Seconds())
 
 	return r.writeRound(ctx, name, scopes)
 }
@@ -103,7 +104,7 @@ func (r *regionRun) writeRound(ctx context.Context, name string, scopes []replic
 	defer fail(nil)
 	var group sync.WaitGroup
 	var writes atomic.Int64
-	began, used := time.Now(), cpu()
+	began, cpuBefore := time.Now(), cpu()
 	for writer := range r.Writers {
 		group.Go(func() {
 			s := &scopes[writer%len(scopes)]
@@ -116,8 +117,8 @@ func (r *regionRun) writeRound(ctx context.Context, name string, scopes []replic
 	}
 	group.Wait()
 	r.result.set(name+"_per_second", float64(writes.Load())/time.Since(began).Seconds())
-	r.result.set(name+"_cpu_ms_per_write", (cpu()-used)*1000/float64(writes.Load()))
-	r.result.set(name+"_writing_cores", (cpu()-used)/time.Since(began).Seconds())
+	r.result.set(name+"_cpu_ms_per_write", (cpu()-cpuBefore)*1000/float64(writes.Load()))
+	r.result.set(name+"_writing_cores", (cpu()-cpuBefore)/time.Since(began).Seconds())
 	fmt.Fprintf(os.Stderr, "%s: %d writes in %v\n", name, writes.Load(), time.Since(began).Round(time.Second))
 	for i := range scopes {
 		for _, p := range scopes[i].replicas {

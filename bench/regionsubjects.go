@@ -17,7 +17,7 @@ func regionMove(ctx context.Context, r *regionRun) error {
 	if err != nil {
 		return err
 	}
-	const documents = regionRounds * subjectOrders
+	const documents = regionRounds * ordersPerCustomer
 	if err := r.members(source)[0].fill(ctx, 0, documents); err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func regionMove(ctx context.Context, r *regionRun) error {
 			return err
 		}
 		all.add("seconds", time.Since(began).Seconds())
-		if _, err := c.Get(ctx, placedOrders, fmt.Sprint(name, ":", i*subjectOrders), &struct{}{}); err != nil {
+		if _, err := c.Get(ctx, placedOrders, fmt.Sprint(name, ":", i*ordersPerCustomer), &struct{}{}); err != nil {
 			return fmt.Errorf("reading a moved document: %w", err)
 		}
 	}
@@ -45,8 +45,8 @@ func regionReceipt(ctx context.Context, r *regionRun) error {
 	if err != nil {
 		return err
 	}
-	members, subjects, began := r.members(home), max(int64(r.Documents)/subjectOrders, 1), time.Now()
-	documents := subjects * subjectOrders
+	members, subjects, began := r.members(home), max(int64(r.Documents)/ordersPerCustomer, 1), time.Now()
+	documents := subjects * ordersPerCustomer
 	if err := members[0].fill(ctx, 0, documents); err != nil {
 		return err
 	}
@@ -55,18 +55,18 @@ func regionReceipt(ctx context.Context, r *regionRun) error {
 	}
 	r.result.set("fill_seconds", time.Since(began).Seconds())
 	r.result.set("region_mib", float64(documents)*float64(len(members[0].order(documents/2, subjects/2)))/(1<<20))
-	began, used := time.Now(), cpu()
+	began, cpuBefore := time.Now(), cpu()
 	receipt, err := client.Subjects{Client: c}.AwaitErasure(ctx, fmt.Sprint(homeRegion, ":c", subjects/2), true)
 	if err != nil {
 		return err
 	}
 	r.result.set("seconds", time.Since(began).Seconds())
-	r.result.set("cpu_seconds", cpu()-used)
+	r.result.set("cpu_seconds", cpu()-cpuBefore)
 	if len(receipt.Regions) != 1 || len(receipt.Regions[0].Confirmations) != len(members) {
 		return fmt.Errorf("the receipt is %+v, want %d confirmations", receipt, len(members))
 	}
 	for _, p := range members {
-		err = errors.Join(err, p.checkCount(ctx, documents-subjectOrders))
+		err = errors.Join(err, p.checkCount(ctx, documents-ordersPerCustomer))
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func message(i int64) []byte {
 	return append(fmt.Appendf(nil, "%020d", i), "the selvedge is the self finished edge of a woven fabric, and keeps it from fraying when it is cut from the loom; so does a log."[:messageBytes-20]...)
 }
 
-func stream(s *api.Service, name string) error {
+func createStream(s *api.Service, name string) error {
 	c, err := begin(s)
 	if err == nil {
 		_, err = api.StreamsOf(s).Create(context.Background(), c, api.StreamInfo{Name: name})
@@ -47,7 +47,7 @@ func startStream(o Options) (*location, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := stream(l.service, benchStream); err != nil {
+	if err := createStream(l.service, benchStream); err != nil {
 		return nil, errors.Join(err, l.close())
 	}
 	return l, nil
@@ -104,18 +104,18 @@ func publishBatches(o Options) (r Result, err error) {
 	}
 	r.set("messages_per_second", r.Figures["per_second"]*batchSize)
 	r.set("cpu_us_per_message", r.Figures["cpu_us_per_call"]/batchSize)
-	return r, l.finishStream(&r, done*batchSize)
+	return r, l.verifyStream(&r, done*batchSize)
 }
 
-// finishStream checks that the stream has at least as many messages as were acknowledged.
-func (l *location) finishStream(r *Result, done int64) error {
+// verifyStream checks that the stream has at least as many messages as were acknowledged.
+func (l *location) verifyStream(r *Result, acknowledged int64) error {
 	r.note("durability", "each acknowledged message is in a log that was fsynced before; group commit")
 	r.note("file_system", fileSystem(l.dir))
 	n, err := l.count(benchStream)
-	r.set("acknowledged", float64(done))
+	r.set("acknowledged", float64(acknowledged))
 	r.set("counted", float64(n))
-	if err == nil && n < done {
-		err = fmt.Errorf("%d messages were acknowledged, %d are there", done, n)
+	if err == nil && n < acknowledged {
+		err = fmt.Errorf("%d messages were acknowledged, %d are there", acknowledged, n)
 	}
 	return err
 }
@@ -149,11 +149,11 @@ func publishSingly(o Options) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	return r, l.finishStream(&r, done)
+	return r, l.verifyStream(&r, done)
 }
 
-// publishAhead publishes over a few WebSockets, and sends each message without
-// waiting for the answer to the previous one.
+// publishAhead measures pipelined publishing over a few WebSockets: it sends each message without waiting for the
+// acknowledgement of the previous one.
 func publishAhead(o Options) (r Result, err error) {
 	r.Name = "publish-ahead"
 	l, err := startStream(o)
@@ -168,29 +168,29 @@ func publishAhead(o Options) (r Result, err error) {
 			return r, err
 		}
 		defer func() { _ = socket.CloseNow() }()
-		producers[i] = &producer{socket: socket, answers: make(chan chan error, o.Writers)}
-		defer close(producers[i].answers)
-		go producers[i].listen()
+		producers[i] = &producer{socket: socket, pendingAcks: make(chan chan error, o.Writers)}
+		defer close(producers[i].pendingAcks)
+		go producers[i].readAcks()
 	}
 	done, err := closedLoop(o, &r, func(i int64) error { return producers[i%int64(len(producers))].send(i) })
 	if err != nil {
 		return r, err
 	}
-	return r, l.finishStream(&r, done)
+	return r, l.verifyStream(&r, done)
 }
 
 // producer is a WebSocket on which many callers publish. Answers come in the order of the messages.
 type producer struct {
-	mu      sync.Mutex
-	socket  *websocket.Conn
-	answers chan chan error
+	mu          sync.Mutex
+	socket      *websocket.Conn
+	pendingAcks chan chan error
 }
 
 // send publishes a message, and waits until it is acknowledged.
 func (p *producer) send(i int64) error {
 	answer, frame := make(chan error, 1), messageFrame(i)
 	p.mu.Lock()
-	p.answers <- answer
+	p.pendingAcks <- answer
 	err := p.socket.Write(context.Background(), websocket.MessageText, frame)
 	p.mu.Unlock()
 	if err != nil {
@@ -199,8 +199,8 @@ func (p *producer) send(i int64) error {
 	return <-answer
 }
 
-func (p *producer) listen() {
-	for answer := range p.answers {
+func (p *producer) readAcks() {
+	for answer := range p.pendingAcks {
 		answer <- readAck(p.socket)
 	}
 }
@@ -291,18 +291,18 @@ func subscribe(o Options) (r Result, err error) {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	if err := stream(p.services[0], benchStream); err != nil {
+	if err := createStream(p.services[0], benchStream); err != nil {
 		return r, err
 	}
 	total := int64(o.Rate) * int64((o.Warmup+o.Duration)/time.Second)
 	planned := make([]time.Time, total+int64(o.Rate))
-	took := make([]latencies, len(p.services))
+	latency := make([]latencies, len(p.services))
 	ctx, fail := context.WithCancelCause(context.Background())
 	defer fail(nil)
 	var readers sync.WaitGroup
-	warm := int64(o.Rate) * int64(o.Warmup/time.Second)
+	warmupMessages := int64(o.Rate) * int64(o.Warmup/time.Second)
 	for i := range p.services {
-		reader, err := p.reader(ctx, i)
+		reader, err := p.openReader(ctx, i)
 		if err != nil {
 			return r, err
 		}
@@ -314,8 +314,8 @@ func subscribe(o Options) (r Result, err error) {
 					return
 				}
 				n, _ := strconv.ParseInt(string(m.Payload[:20]), 10, 64)
-				if n >= warm {
-					took[i].add(time.Since(planned[n]))
+				if n >= warmupMessages {
+					latency[i].add(time.Since(planned[n]))
 				}
 			}
 		})
@@ -337,16 +337,16 @@ func subscribe(o Options) (r Result, err error) {
 		prefix := ""
 		if i > 0 {
 			prefix = name + "_"
-			r.set(prefix+"over_one_way_p50_ms", took[i].at(0.5)-p.oneWay[name])
+			r.set(prefix+"over_one_way_p50_ms", latency[i].at(0.5)-p.oneWay[name])
 		}
-		r.set(prefix+"p50_ms", took[i].at(0.5))
-		r.set(prefix+"p99_ms", took[i].at(0.99))
+		r.set(prefix+"p50_ms", latency[i].at(0.5))
+		r.set(prefix+"p99_ms", latency[i].at(0.99))
 	}
 	return r, nil
 }
 
-// reader opens the stream at location i, and retries until the stream has replicated there.
-func (p *planet) reader(ctx context.Context, i int) (*api.StreamReader, error) {
+// openReader opens the stream at location i, and retries until the stream has replicated there.
+func (p *planet) openReader(ctx context.Context, i int) (*api.StreamReader, error) {
 	for tries := 0; ; tries++ {
 		c, err := begin(p.services[i])
 		if err != nil {
@@ -360,8 +360,8 @@ func (p *planet) reader(ctx context.Context, i int) (*api.StreamReader, error) {
 	}
 }
 
-// heap returns the bytes of the live heap and of goroutine stacks, after a garbage collection.
-func heap() float64 {
+// liveHeapBytes returns the bytes of the live heap and of goroutine stacks, after a garbage collection.
+func liveHeapBytes() float64 {
 	runtime.GC()
 	runtime.GC()
 	var m runtime.MemStats
@@ -377,14 +377,14 @@ func idleStreams(o Options) (r Result, err error) {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
-	before, began := heap(), time.Now()
+	before, began := liveHeapBytes(), time.Now()
 	work := make(chan int)
 	failed := make(chan error, o.Writers)
 	for range o.Writers {
 		go func() {
 			var first error
 			for i := range work {
-				if err := stream(l.service, "events-"+strconv.Itoa(i)); err != nil && first == nil {
+				if err := createStream(l.service, "events-"+strconv.Itoa(i)); err != nil && first == nil {
 					first = err
 				}
 			}
@@ -400,7 +400,7 @@ func idleStreams(o Options) (r Result, err error) {
 	}
 	r.set("streams", float64(o.Documents))
 	r.set("ms_to_create_one", time.Since(began).Seconds()*1000/float64(o.Documents))
-	after := heap()
+	after := liveHeapBytes()
 	r.set("memory_mib", (after-before)/(1<<20))
 	r.set("bytes_each", (after-before)/float64(o.Documents))
 	return r, err
@@ -439,7 +439,7 @@ func liveQueries(o Options) (r Result, err error) {
 	var open sync.WaitGroup
 	defer func() { cancel(); open.Wait() }()
 	var updates latencies
-	before := heap()
+	before := liveHeapBytes()
 	for i := range queries {
 		q, err := liveQuery(ctx, l.service, i)
 		if err != nil {
@@ -454,7 +454,7 @@ func liveQueries(o Options) (r Result, err error) {
 			}
 		})
 	}
-	r.set("memory_bytes_each", (heap()-before)/queries)
+	r.set("memory_bytes_each", (liveHeapBytes()-before)/queries)
 	updates.clear()
 	if _, err := closedLoop(o, &with, write(api.OpReplace)); err != nil {
 		return r, err

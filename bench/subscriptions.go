@@ -27,7 +27,7 @@ func (w subscriptionWorkload) run(l *location, o Options) (r Result, err error) 
 		return r, fmt.Errorf("--documents must be at least %d", shortBacklog)
 	}
 	for _, scope := range []string{"local", api.ScopeGlobal} {
-		q := &workQueue{service: l.service, name: scope, rest: o.Warmup}
+		q := &workQueue{service: l.service, name: scope, cooldown: o.Warmup}
 		if err := q.declare(); err != nil {
 			return r, err
 		}
@@ -43,15 +43,15 @@ func (w subscriptionWorkload) run(l *location, o Options) (r Result, err error) 
 
 // workQueue is a stream with one subscription. Both are named after the scope of the subscription.
 type workQueue struct {
-	service *api.Service
-	name    string
-	rest    time.Duration // the pause after publishing, so that the store has finished its compactions
-	backlog int
+	service  *api.Service
+	name     string
+	cooldown time.Duration // the pause after publishing, so that the store has finished its compactions
+	backlog  int
 }
 
 func (q *workQueue) declare() error {
 	c, err := begin(q.service)
-	if err = errors.Join(err, stream(q.service, q.name)); err == nil {
+	if err = errors.Join(err, createStream(q.service, q.name)); err == nil {
 		_, err = api.StreamsOf(q.service).Subscribe(context.Background(), c, q.name, q.name, "", api.SubscriptionSpec{Type: "key-shared", Scope: q.name})
 	}
 	return err
@@ -71,7 +71,7 @@ func (q *workQueue) publish(messages int, due int64) error {
 		batch = nil
 	}
 	q.backlog += messages
-	time.Sleep(q.rest)
+	time.Sleep(q.cooldown)
 	return nil
 }
 
@@ -128,7 +128,7 @@ func (q *workQueue) readBacklog(times int) (float64, error) {
 
 // behindParked compares the delivery rate with and without parked messages: delayed ones, which the subscription stores aside until they are due.
 func behindParked(q *workQueue, parked int, r *Result) error {
-	plain, err := q.deliver(parked/5, parked/5)
+	baseline, err := q.deliver(parked/5, parked/5)
 	if err == nil {
 		err = q.publish(parked, time.Now().Add(24*time.Hour).UnixMilli())
 	}
@@ -144,9 +144,9 @@ func behindParked(q *workQueue, parked int, r *Result) error {
 	if err != nil {
 		return err
 	}
-	r.set(q.name+"_plain_cpu_us", plain)
+	r.set(q.name+"_plain_cpu_us", baseline)
 	r.set(q.name+"_behind_cpu_us", behind)
-	r.set(q.name+"_rate_percent", 100*plain/behind)
+	r.set(q.name+"_rate_percent", 100*baseline/behind)
 	_, err = q.readBacklog(1)
 	return err
 }

@@ -23,12 +23,12 @@ type tenantClient struct {
 
 const tenantFabric = "work"
 
-// planetKey is the operator's API key, which may act for every tenant.
-const planetKey = "_mm.root.secret"
+// operatorKey is the operator's API key, which may act for every tenant.
+const operatorKey = "_mm.root.secret"
 
 // newTenantClient makes a tenant with documents.
 func newTenantClient(l *location, name string, documents int) (*tenantClient, error) {
-	g := &tenantClient{l.service, api.Envelope{Authorization: "apikey " + planetKey, Tenant: name, Fabric: tenantFabric}, true}
+	g := &tenantClient{l.service, api.Envelope{Authorization: "apikey " + operatorKey, Tenant: name, Fabric: tenantFabric}, true}
 	if err := l.node.CreateFabric(context.Background(), name, api.FabricSpec{Name: tenantFabric}); err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (g *tenantClient) search() error {
 // tenants measures how a tenant at full load delays the short requests of another.
 func tenants(o Options) (r Result, err error) {
 	r.Name = "tenants"
-	l, err := startWith(o, func(cfg *node.Config) { cfg.RootKey = planetKey })
+	l, err := startWith(o, func(cfg *node.Config) { cfg.RootKey = operatorKey })
 	if err != nil {
 		return r, err
 	}
@@ -119,13 +119,13 @@ func tenants(o Options) (r Result, err error) {
 		metered bool
 	}{{"not_shared", false}, {"shared", true}} {
 		busy.metered = phase.metered
-		stop := busy.load(o, &r, phase.name)
+		stop := busy.startLoad(o, &r, phase.name)
 		err := quiet.measure(o, &r, phase.name)
 		if err = errors.Join(err, stop()); err != nil {
 			return r, err
 		}
 	}
-	r.note("shared", "latency of short requests alone, and beside a tenant at full load with and without parts of the processor")
+	r.note("shared", "latency of short requests alone, and beside a tenant at full load with and without fair scheduling")
 	return r, nil
 }
 
@@ -157,8 +157,8 @@ func (g *tenantClient) measure(o Options, r *Result, phase string) error {
 	return nil
 }
 
-// load keeps writers busy with searches, bulk writes and reads until stop is called.
-func (g *tenantClient) load(o Options, r *Result, phase string) (stop func() error) {
+// startLoad keeps writers busy with searches, bulk writes and reads until stop is called.
+func (g *tenantClient) startLoad(o Options, r *Result, phase string) (stop func() error) {
 	var stopped atomic.Bool
 	var failed atomic.Pointer[error]
 	var group sync.WaitGroup

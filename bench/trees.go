@@ -44,7 +44,7 @@ func simulator(o Options) (r Result, err error) {
 	r.set("locations", float64(o.Locations))
 	for _, faults := range []struct{ name, suffix string }{{"none", "_without_faults"}, {"all", ""}} {
 		cfg.Faults = faults.name
-		began, used := time.Now(), cpu()
+		began, cpuBefore := time.Now(), cpu()
 		run, err := sim.Run(cfg)
 		if err != nil {
 			return r, err
@@ -54,7 +54,7 @@ func simulator(o Options) (r Result, err error) {
 		}
 		r.set("virtual_seconds"+faults.suffix, run.Lasted.Seconds())
 		r.set("virtual_over_real"+faults.suffix, run.Lasted.Seconds()/time.Since(began).Seconds())
-		r.set("cpu_seconds"+faults.suffix, cpu()-used)
+		r.set("cpu_seconds"+faults.suffix, cpu()-cpuBefore)
 	}
 	return r, nil
 }

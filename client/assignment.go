@@ -25,14 +25,14 @@ func (as Assignment) addTo(body map[string]any) map[string]any {
 	return body
 }
 
-// confirmation holds the member of a reply that shows that the location supports assignments.
-type confirmation struct {
+// assignmentAck holds the member of a reply that shows that the location supports assignments.
+type assignmentAck struct {
 	Unlimited *bool `json:"unlimited"`
 }
 
 // check verifies that the location applied the assignment. A location of an earlier version ignores it and grants all
 // rights, so check then removes what was created and returns an error.
-func (as Assignment) check(reply confirmation, remove func() error) error {
+func (as Assignment) check(reply assignmentAck, remove func() error) error {
 	if reply.Unlimited != nil || as.Roles == nil && len(as.Attributes) == 0 {
 		return nil
 	}
@@ -47,12 +47,12 @@ func (as Assignment) check(reply confirmation, remove func() error) error {
 func (c *Client) CreateKeyWith(ctx context.Context, id string, as Assignment) (NewKey, error) {
 	var out struct {
 		NewKey
-		confirmation
+		assignmentAck
 	}
 	if err := c.do(ctx, &call{method: http.MethodPost, path: "/key", body: as.addTo(map[string]any{"keyid": id})}, &out); err != nil {
 		return NewKey{}, err
 	}
-	if err := as.check(out.confirmation, func() error { return c.RemoveKey(ctx, id) }); err != nil {
+	if err := as.check(out.assignmentAck, func() error { return c.RemoveKey(ctx, id) }); err != nil {
 		return NewKey{}, err
 	}
 	return out.NewKey, nil
@@ -68,12 +68,12 @@ func (c *Client) CreateUserWith(ctx context.Context, user User, password string,
 	}
 	var out struct {
 		User
-		confirmation
+		assignmentAck
 	}
 	if err := c.do(ctx, &call{method: http.MethodPost, path: "/user", body: as.addTo(body)}, &out); err != nil {
 		return User{}, err
 	}
-	if err := as.check(out.confirmation, func() error { return c.RemoveUser(ctx, out.Name) }); err != nil {
+	if err := as.check(out.assignmentAck, func() error { return c.RemoveUser(ctx, out.Name) }); err != nil {
 		return User{}, err
 	}
 	return out.User, nil

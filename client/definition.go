@@ -48,7 +48,7 @@ func (c *Client) Definition(ctx context.Context, name string) (Definition, error
 		return Definition{}, err
 	}
 	for _, x := range indexes {
-		if !implied(x, properties["invariants"]) {
+		if !isImplicitIndex(x, properties["invariants"]) {
 			x.ID, x.Building, x.Progress = "", false, 0
 			d.Indexes = append(d.Indexes, x)
 		}
@@ -70,8 +70,8 @@ func (c *Client) Definition(ctx context.Context, name string) (Definition, error
 	return d, nil
 }
 
-// implied reports whether an index is built in or belongs to a unique key or a reference.
-func implied(x Index, invariants json.RawMessage) bool {
+// isImplicitIndex reports whether an index is built in or belongs to a unique key or a reference.
+func isImplicitIndex(x Index, invariants json.RawMessage) bool {
 	var parsed Invariants
 	_ = json.Unmarshal(invariants, &parsed) // an older location shows none
 	for field := range parsed.Reference {

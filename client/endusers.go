@@ -23,7 +23,7 @@ type Issuer struct {
 type EndUsers struct {
 	// Client selects the fabric. It needs the right admin.
 	Client *Client
-	// Warn is told why the keys of an issuer could not be fetched. Without it SetIssuer returns that as an error.
+	// Warn receives the reason why the keys of an issuer could not be fetched. If it is nil, SetIssuer returns that reason as an error.
 	Warn func(string)
 }
 

@@ -24,10 +24,10 @@ const (
 type events struct {
 	client     *Client
 	silence    time.Duration // the idle timeout; 0 means defaultIdleTimeout
-	failed     int           // attempts since the last message
+	failures   int           // failed attempts since the last message
 	failovers  int           // failovers since the last message
 	failedOver bool          // the last attempt caused a failover to a location not yet tried
-	down       bool          // Config.Outage was notified, and no connection has succeeded since
+	inOutage   bool          // Config.Outage was notified, and no connection has succeeded since
 
 	body   io.ReadCloser // nil while not connected
 	lines  *bufio.Reader
@@ -44,7 +44,7 @@ func (e *events) retry(ctx context.Context, try func() error) error {
 		}
 		err := try()
 		if err == nil {
-			e.failed, e.failovers = 0, 0
+			e.failures, e.failovers = 0, 0
 			return nil
 		}
 		connected := e.body != nil
@@ -63,19 +63,19 @@ func (e *events) retry(ctx context.Context, try func() error) error {
 			continue
 		}
 		if !connected && ctx.Err() == nil { // a broken connection is not an outage yet
-			e.report(err)
+			e.reportOutage(err)
 		}
-		if err := e.client.pause(ctx, e.client.backoff(e.failed)); err != nil {
+		if err := e.client.pause(ctx, e.client.backoff(e.failures)); err != nil {
 			return err
 		}
-		e.failed++
+		e.failures++
 	}
 }
 
-// report calls Config.Outage once when an outage begins, and once when it ends. A nil cause marks the end.
-func (e *events) report(cause error) {
-	if outage := e.client.cfg.Outage; outage != nil && e.down != (cause != nil) {
-		e.down = cause != nil
+// reportOutage calls Config.Outage once when an outage begins, and once when it ends. A nil cause marks the end.
+func (e *events) reportOutage(cause error) {
+	if outage := e.client.cfg.Outage; outage != nil && e.inOutage != (cause != nil) {
+		e.inOutage = cause != nil
 		outage(cause)
 	}
 }
@@ -104,7 +104,7 @@ func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 		cancel()
 		return nil, documented(err)
 	}
-	e.report(nil)
+	e.reportOutage(nil)
 	e.body, e.cancel = response.Body, cancel
 	e.lines = bufio.NewReaderSize(response.Body, 64<<10)
 	e.alive = make(chan struct{}, 1)
@@ -127,7 +127,7 @@ func (e *events) request(ctx context.Context, k *call, body []byte) (*http.Respo
 		e.failedOver = err != nil && member.failed(k, err) && e.failovers < len(member.locations.list)-1
 		return response, err
 	}
-	if c.region == "" || route.pinned() {
+	if c.region == "" || route.isPinned() {
 		return connect(nil)
 	}
 	table, err := c.regions.table(ctx, c)
@@ -151,7 +151,7 @@ func (e *events) read(ctx context.Context) (event, error) {
 	return readEvent(e.lines, e.markAlive)
 }
 
-// watch cancels a connection that is silent for too long.
+// watch is an idle watchdog: it calls cancel if alive receives no signal for idleTimeout.
 func watch(connCtx context.Context, clock env.Clock, idleTimeout time.Duration, alive <-chan struct{}, cancel context.CancelFunc) {
 	timer := clock.Timer(idleTimeout)
 	defer timer.Stop()
@@ -196,7 +196,7 @@ type event struct {
 // name the locations that the feed waits for.
 func readEvent(lines *bufio.Reader, markAlive func()) (event, error) {
 	var e event
-	seen := false
+	hasFields := false
 	for {
 		line, err := readLine(lines)
 		if err != nil {
@@ -204,7 +204,7 @@ func readEvent(lines *bufio.Reader, markAlive func()) (event, error) {
 		}
 		markAlive()
 		if len(line) == 0 {
-			if seen {
+			if hasFields {
 				return e, nil
 			}
 			continue
@@ -214,17 +214,17 @@ func readEvent(lines *bufio.Reader, markAlive func()) (event, error) {
 		switch string(field) {
 		case "":
 			if names, waits := bytes.CutPrefix(rest, []byte("waiting for ")); waits {
-				e.waiting, seen = strings.Split(string(names), ", "), true
+				e.waiting, hasFields = strings.Split(string(names), ", "), true
 			}
 		case "id":
-			e.id, seen = string(rest), true
+			e.id, hasFields = string(rest), true
 		case "event":
-			e.name, seen = string(rest), true
+			e.name, hasFields = string(rest), true
 		case "data":
 			if e.data != nil {
 				e.data = append(e.data, '\n')
 			}
-			e.data, seen = append(e.data, rest...), true
+			e.data, hasFields = append(e.data, rest...), true
 			if len(e.data) > maxFeedLine {
 				return event{}, fmt.Errorf("change feed: a message is longer than %d bytes", maxFeedLine)
 			}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Handler is a function or a pipeline, which need not exist.
+// Handler names a function or a pipeline, for the calls about its faults and outgoing requests. Making a Handler does not check that it exists.
 type Handler struct {
 	Client   *Client
 	Name     string

@@ -60,7 +60,7 @@ func (c *Client) Deployments(ctx context.Context) ([]Deployment, error) {
 
 // Deployment describes a function, with its code and its versions.
 func (c *Client) Deployment(ctx context.Context, name string) (Deployment, error) {
-	return c.function(ctx, &call{method: http.MethodGet, path: functionPath(name, ""), repeat: repeatSafe})
+	return c.fetchDeployment(ctx, &call{method: http.MethodGet, path: functionPath(name, ""), repeat: repeatSafe})
 }
 
 // DeployFunction stores a version of a function and activates it. It ignores Versions,
@@ -94,7 +94,7 @@ func (c *Client) DeployFunction(ctx context.Context, f Deployment) (Deployment, 
 	if err := f.addOptions(ctx, c, body); err != nil {
 		return Deployment{}, err
 	}
-	return c.function(ctx, &call{method: http.MethodPut, path: functionPath(f.Name, ""), body: body, repeat: repeatSafe})
+	return c.fetchDeployment(ctx, &call{method: http.MethodPut, path: functionPath(f.Name, ""), body: body, repeat: repeatSafe})
 }
 
 // RollBackFunction activates an earlier version of a function, or the previous one if
@@ -104,10 +104,10 @@ func (c *Client) RollBackFunction(ctx context.Context, name, version string) (De
 	if version != "" {
 		body["version"] = version
 	}
-	return c.function(ctx, &call{method: http.MethodPost, path: functionPath(name, "/rollback"), body: body})
+	return c.fetchDeployment(ctx, &call{method: http.MethodPost, path: functionPath(name, "/rollback"), body: body})
 }
 
-func (c *Client) function(ctx context.Context, k *call) (Deployment, error) {
+func (c *Client) fetchDeployment(ctx context.Context, k *call) (Deployment, error) {
 	var answer struct {
 		Result Deployment `json:"result"`
 	}

@@ -10,22 +10,22 @@ import (
 // decodeAnswer reads the JSON text of an answer into out.
 func decodeAnswer(decoder *fastjson.Decoder, text []byte, out any) error {
 	if items, ok := out.(*[]Item); ok {
-		if plain, ok := plainItems(string(text)); ok {
-			*items = plain
+		if parsed, ok := parseItemsFast(string(text)); ok {
+			*items = parsed
 			return nil
 		}
 	}
 	return decoder.Unmarshal(text, out)
 }
 
-// plainItems reads the answer of a bulk call in the compact form that the server writes. Items that have only _id, _key and _rev skip
+// parseItemsFast reads the answer of a bulk call in the compact form that the server writes. Items that have only _id, _key and _rev skip
 // package encoding/json, which would take longer for them than the server takes to write the documents.
-func plainItems(text string) (items []Item, ok bool) {
+func parseItemsFast(text string) (items []Item, ok bool) {
 	text, ok = strings.CutPrefix(text, "[")
 	items = make([]Item, 0, strings.Count(text, `"_rev"`))
 	for more := ok; more; text, more = strings.CutPrefix(text, ",") {
 		var item Item
-		if rest, plain := cutPlainItem(text, &item.Meta); plain {
+		if rest, metaOnly := cutMetaItem(text, &item.Meta); metaOnly {
 			items, text = append(items, item), rest
 			continue
 		}
@@ -39,7 +39,8 @@ func plainItems(text string) (items []Item, ok bool) {
 	return items, ok && strings.TrimSpace(text) == "]"
 }
 
-func cutPlainItem(text string, meta *Meta) (rest string, ok bool) {
+// cutMetaItem parses a leading item that has only _id, _key and _rev, without escapes, and returns the text after it.
+func cutMetaItem(text string, meta *Meta) (rest string, ok bool) {
 	var values [3]string
 	for i, prefix := range [...]string{`{"_id":"`, `,"_key":"`, `,"_rev":"`} {
 		if text, ok = strings.CutPrefix(text, prefix); !ok {

@@ -27,7 +27,7 @@ func TestItemsAreReadAsEncodingJSONReadsThem(t *testing.T) {
 		if (err == nil) != (wantErr == nil) || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, %v; want %+v, %v", text, got, err, want, wantErr)
 		}
-		if _, ok := plainItems(text); ok != fast {
+		if _, ok := parseItemsFast(text); ok != fast {
 			t.Errorf("%s: read by the fast path: %t", text, ok)
 		}
 	}

@@ -27,21 +27,20 @@ const (
 type locations struct {
 	list []string
 
-	mu       sync.Mutex
-	current  int           // mu guards this and the following fields
-	passed   int           // consecutive good checks of the first location
-	checked  time.Duration // when the last check began
-	checking bool          // a check is running
-	// held maps an Idempotency-Key to the location of a write with an unknown outcome. older
-	// is the previous generation, replaced at rotatedAt; the servers have forgotten its keys
-	// by the time it is dropped.
-	held, older map[string]string
-	rotatedAt   time.Duration
+	mu         sync.Mutex
+	current    int           // mu guards this and the following fields
+	goodChecks int           // consecutive good checks of the first location
+	lastCheck  time.Duration // when the last check began
+	checking   bool          // a check is running
+	// pinned maps an Idempotency-Key to the location of a write with an unknown outcome. pinnedOld is the previous generation,
+	// replaced at rotatedAt; the servers have forgotten its keys by the time it is dropped.
+	pinned, pinnedOld map[string]string
+	rotatedAt         time.Duration
 }
 
 // parseLocations parses a comma-separated list of addresses.
 func parseLocations(text string) (*locations, error) {
-	l := &locations{held: map[string]string{}}
+	l := &locations{pinned: map[string]string{}}
 	for part := range strings.SplitSeq(text, ",") {
 		base, err := parseBase(strings.TrimSpace(part))
 		if err != nil {
@@ -63,10 +62,10 @@ func (l *locations) active() string {
 func (l *locations) checkDue(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.current == 0 || now-l.checked < checkInterval {
+	if l.current == 0 || now-l.lastCheck < checkInterval {
 		return false
 	}
-	l.checked = now
+	l.lastCheck = now
 	return true
 }
 
@@ -76,7 +75,7 @@ func (l *locations) failOverFrom(address string, now time.Duration) {
 	defer l.mu.Unlock()
 	if l.list[l.current] == address {
 		l.current = (l.current + 1) % len(l.list)
-		l.passed, l.checked = 0, now
+		l.goodChecks, l.lastCheck = 0, now
 	}
 }
 
@@ -85,35 +84,35 @@ func (l *locations) failOverFrom(address string, now time.Duration) {
 func (l *locations) recordCheck(good bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.passed++; !good {
-		l.passed = 0
+	if l.goodChecks++; !good {
+		l.goodChecks = 0
 	}
-	if l.passed >= checksBeforeFailback {
-		l.current, l.passed = 0, 0
+	if l.goodChecks >= checksBeforeFailback {
+		l.current, l.goodChecks = 0, 0
 	}
 }
 
-// hold records where the write with a key may have happened.
-func (l *locations) hold(key, address string, now time.Duration) {
+// pin records where the write with a key may have happened.
+func (l *locations) pin(key, address string, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now-l.rotatedAt > keyRetention {
-		l.held, l.older, l.rotatedAt = map[string]string{}, l.held, now
+		l.pinned, l.pinnedOld, l.rotatedAt = map[string]string{}, l.pinned, now
 	}
-	l.held[key] = address
+	l.pinned[key] = address
 }
 
-func (l *locations) holder(key string) string {
+func (l *locations) pinnedLocation(key string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if address := l.held[key]; address != "" {
+	if address := l.pinned[key]; address != "" {
 		return address
 	}
-	return l.older[key]
+	return l.pinnedOld[key]
 }
 
-// begin reports whether a health check may start. Only one runs at a time.
-func (l *locations) begin() bool {
+// tryBeginCheck reports whether a health check may start. Only one runs at a time.
+func (l *locations) tryBeginCheck() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	idle := !l.checking
@@ -121,7 +120,7 @@ func (l *locations) begin() bool {
 	return idle
 }
 
-func (l *locations) end() {
+func (l *locations) endCheck() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.checking = false
@@ -143,7 +142,7 @@ func (c *Client) target(k *call) string {
 		return l.list[0]
 	}
 	if k.held == "" && k.hasCallerKey() {
-		k.held = l.holder(k.key)
+		k.held = l.pinnedLocation(k.key)
 	}
 	switch {
 	case c.bound != "":
@@ -160,17 +159,17 @@ func (c *Client) target(k *call) string {
 
 // checkAsync checks a location in the background, unless a check is running.
 func (c *Client) checkAsync(base string, report func(good bool)) {
-	if c.locations.begin() {
+	if c.locations.tryBeginCheck() {
 		go func() {
-			defer c.locations.end()
-			report(c.check(base))
+			defer c.locations.endCheck()
+			report(c.isHealthy(base))
 		}()
 	}
 }
 
-// check reports whether a location serves and accepts writes. A read-only location may lack
+// isHealthy reports whether a location serves and accepts writes. A read-only location may lack
 // recent writes.
-func (c *Client) check(base string) bool {
+func (c *Client) isHealthy(base string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/health/ready", nil)
@@ -189,8 +188,8 @@ func (c *Client) check(base string) bool {
 	return response.StatusCode == http.StatusOK && health.ReadOnly == ""
 }
 
-// failed handles a failed attempt and reports whether the next goes to another location. A write that may have happened
-// stays with its location, because only that location knows its Idempotency-Key.
+// failed handles a failed attempt at the location k.at, and reports whether the next attempt goes to another location. A write
+// that may have committed is pinned to its location (k.held), because only that location knows its Idempotency-Key.
 func (c *Client) failed(k *call, err error) (moved bool) {
 	l := c.locations
 	if len(l.list) == 1 {
@@ -208,22 +207,21 @@ func (c *Client) failed(k *call, err error) (moved bool) {
 			}
 		})
 		return false
-	case !serves(err, k):
+	case !isStillServing(err, k):
 		l.failOverFrom(k.at, now)
 	}
 	return c.bound == "" && k.held == "" && l.active() != k.at
 }
 
-// hold binds a write to the location that may have committed it, and also later calls with
-// the caller's key.
+// hold pins a write to the location that may have committed it. Later calls with the same caller-supplied key go there too.
 func (c *Client) hold(k *call) {
 	if k.held = k.at; k.hasCallerKey() {
-		c.locations.hold(k.key, k.at, c.machine.Clock.Monotonic())
+		c.locations.pin(k.key, k.at, c.machine.Clock.Monotonic())
 	}
 }
 
-// behind reports whether a location timed out while it may lack writes that the client has
-// seen elsewhere. A read then fails over.
+// behind reports whether a location timed out while it may be lagging behind writes that the client has seen elsewhere. For a
+// read, it then also fails over to the next location.
 func (c *Client) behind(k *call, err error) bool {
 	l := c.locations
 	if len(l.list) == 1 || c.bound != "" || StatusOf(err) != http.StatusGatewayTimeout || !c.session.elsewhere(k.at) {
@@ -235,8 +233,8 @@ func (c *Client) behind(k *call, err error) bool {
 	return true
 }
 
-// serves reports whether the location is likely to answer further calls after a failure.
-func serves(err error, k *call) bool {
+// isStillServing reports whether the location is likely to answer further calls after a failure.
+func isStillServing(err error, k *call) bool {
 	switch e := err.(type) {
 	case *dialError:
 		return false
@@ -268,7 +266,7 @@ func mayHaveHappened(err error) bool {
 func (c *Client) boundTo(address string) *Client {
 	if !slices.Contains(c.locations.list, address) { // a member of a region
 		other := *c
-		other.locations, other.bound = &locations{list: []string{address}, held: map[string]string{}}, ""
+		other.locations, other.bound = &locations{list: []string{address}, pinned: map[string]string{}}, ""
 		return &other
 	}
 	if len(c.locations.list) == 1 {
@@ -322,10 +320,10 @@ func (c *Client) withAnswerTimeout(ctx context.Context, k *call) (context.Contex
 // cancelBody cancels the context of its request when it is closed.
 type cancelBody struct {
 	io.ReadCloser
-	end context.CancelFunc
+	cancel context.CancelFunc
 }
 
 func (b *cancelBody) Close() error {
-	defer b.end()
+	defer b.cancel()
 	return b.ReadCloser.Close()
 }

@@ -269,10 +269,10 @@ func TestReturn(t *testing.T) {
 		clock.now.Add(int64(checkInterval))
 		get()
 		<-checks
-		for !c.locations.begin() { // until the check has been counted
+		for !c.locations.tryBeginCheck() { // until the check has been counted
 			runtime.Gosched()
 		}
-		c.locations.end()
+		c.locations.endCheck()
 	}
 	if c.URL() != fra.URL {
 		t.Errorf("still at %s", c.URL())

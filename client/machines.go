@@ -59,11 +59,11 @@ const (
 	handoverPollInterval   = 50 * time.Millisecond
 )
 
-func (m Machines) do(ctx context.Context, method, path string, again repeat, body, out any) error {
+func (m Machines) do(ctx context.Context, method, path string, retryPolicy repeat, body, out any) error {
 	if err := m.Client.single("managing machines"); err != nil {
 		return err
 	}
-	return m.Client.do(ctx, &call{method: method, path: "/_api/machines" + path, absolute: true, body: body, repeat: again}, out)
+	return m.Client.do(ctx, &call{method: method, path: "/_api/machines" + path, absolute: true, body: body, repeat: retryPolicy}, out)
 }
 
 // List returns the machines by name. A location without the setting machine.name has none.
@@ -135,7 +135,7 @@ func (m Machines) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// owner returns no name during a handover.
+// owner returns the name of the machine that owns the location, or "" during a handover.
 func (m Machines) owner(ctx context.Context) (string, error) {
 	list, err := m.List(ctx)
 	for _, machine := range list {

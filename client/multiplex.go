@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
-// newMultiplexPool returns nil if each call must be a request of its own. A program that brings its own transport expects to see every call there.
+// newMultiplexPool returns the pool of connections that carry many calls at once, or nil if each call must be its own HTTP
+// request. A program that supplies its own transport expects to see every call there.
 func newMultiplexPool(cfg *Config, shared http.RoundTripper, clock env.Clock) *multiplex.Pool {
 	transport, standard := shared.(*http.Transport)
 	if cfg.DisableMultiplexing || cfg.HTTP != nil || !standard || transport.DisableKeepAlives {
@@ -24,9 +25,9 @@ func newMultiplexPool(cfg *Config, shared http.RoundTripper, clock env.Clock) *m
 	if transport.TLSClientConfig != nil {
 		transport.TLSClientConfig.NextProtos = nil
 	}
-	opening := &http.Request{Header: http.Header{}}
-	cfg.authorise(opening)
-	return multiplex.NewPool(transport, opening.Header, clock)
+	upgrade := &http.Request{Header: http.Header{}}
+	cfg.authorise(upgrade)
+	return multiplex.NewPool(transport, upgrade.Header, clock)
 }
 
 // attempt is one try of a call.

@@ -53,12 +53,12 @@ func (c *Client) Nearest(ctx context.Context, to *Position) ([]NearLocation, err
 			l.URL = k.at
 		}
 	}
-	return slices.DeleteFunc(out.Result, func(l NearLocation) bool { return !usable(k.at, l.URL) }), nil
+	return slices.DeleteFunc(out.Result, func(l NearLocation) bool { return !isUsableFrom(k.at, l.URL) }), nil
 }
 
-// usable reports whether a client that has reached one address can use another. A loopback
+// isUsableFrom reports whether a client that has reached one address can use another. A loopback
 // or unencrypted address is usable only if the first is too.
-func usable(reached, other string) bool {
+func isUsableFrom(reached, other string) bool {
 	from, err := url.Parse(reached)
 	to, otherErr := url.Parse(other)
 	if err != nil || otherErr != nil || to.Host == "" || from.Scheme == "https" && to.Scheme != "https" {
@@ -95,7 +95,7 @@ func Connect(ctx context.Context, cfg Config, from *Position) (*Client, error) {
 		if complete < 0 {
 			complete = len(list)
 		}
-		c.measure(list[:min(complete, maxMeasured)])
+		c.sortByLatency(list[:min(complete, maxMeasured)])
 	}
 	urls := make([]string, len(list))
 	for i, l := range list {
@@ -105,14 +105,14 @@ func Connect(ctx context.Context, cfg Config, from *Position) (*Client, error) {
 	return New(cfg)
 }
 
-// measure sorts the locations by response time, with those that do not answer last.
-func (c *Client) measure(list []NearLocation) {
+// sortByLatency sorts the locations by response time, with those that do not answer last.
+func (c *Client) sortByLatency(list []NearLocation) {
 	var group sync.WaitGroup
 	for i := range list {
 		group.Go(func() {
 			clock := c.machine.Clock
 			list[i].Milliseconds = float64(checkTimeout / time.Millisecond)
-			if began := clock.Monotonic(); c.check(list[i].URL) {
+			if began := clock.Monotonic(); c.isHealthy(list[i].URL) {
 				list[i].Milliseconds = float64(clock.Monotonic()-began) / float64(time.Millisecond)
 			}
 		})

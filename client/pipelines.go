@@ -61,13 +61,13 @@ func (c *Client) Pipelines(ctx context.Context) ([]Pipeline, error) {
 
 // Pipeline describes one pipeline.
 func (c *Client) Pipeline(ctx context.Context, name string) (Pipeline, error) {
-	return c.pipeline(ctx, &call{method: http.MethodGet, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe})
+	return c.fetchPipeline(ctx, &call{method: http.MethodGet, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe})
 }
 
 // StopPipeline pauses a pipeline. Its messages wait until it is deployed again.
 func (c *Client) StopPipeline(ctx context.Context, name string) (Pipeline, error) {
 	put := func(body map[string]any) (Pipeline, error) {
-		return c.pipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe, body: body})
+		return c.fetchPipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe, body: body})
 	}
 	p, err := put(map[string]any{"active": false})
 	var refusal *Error
@@ -101,17 +101,17 @@ func (c *Client) DeployPipelineWith(ctx context.Context, name, text string, o Pi
 	if o.Restart != nil {
 		body["restart"] = *o.Restart
 	}
-	return c.pipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe, body: body})
+	return c.fetchPipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name), repeat: repeatSafe, body: body})
 }
 
 // MovePipeline restricts a pipeline to some locations, or to all of the fabric if none is
 // named. Its state moves with it.
 func (c *Client) MovePipeline(ctx context.Context, name string, locations ...string) (Pipeline, error) {
 	body := map[string]any{"locations": append([]string{}, locations...)}
-	return c.pipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name) + "/locations", repeat: repeatSafe, body: body})
+	return c.fetchPipeline(ctx, &call{method: http.MethodPut, path: "/pipelines/" + url.PathEscape(name) + "/locations", repeat: repeatSafe, body: body})
 }
 
-func (c *Client) pipeline(ctx context.Context, k *call) (Pipeline, error) {
+func (c *Client) fetchPipeline(ctx context.Context, k *call) (Pipeline, error) {
 	var answer struct {
 		Result Pipeline `json:"result"`
 	}

@@ -26,7 +26,7 @@ func (c *Client) InRegion(name string) *Client {
 
 const (
 	codeOutsideRegion = "outside-region"
-	maxDetours        = 8 // resends to another region; a person's rows may have moved several times (Subjects.Move)
+	maxReroutes       = 8 // resends to another region; a person's rows may have moved several times (Subjects.Move)
 )
 
 // routedCall sends a call to a member of the region that it concerns.
@@ -35,8 +35,8 @@ type routedCall struct {
 	client *Client
 }
 
-// pinned reports whether the call must go to the client's own location.
-func (r routedCall) pinned() bool {
+// isPinned reports whether the call must go to the client's own location.
+func (r routedCall) isPinned() bool {
 	first, rest, _ := strings.Cut(strings.TrimPrefix(r.path, "/"), "/")
 	return r.absolute || r.client.transaction != "" || first == "cursor" && rest != "" || strings.HasPrefix(r.path, "/restql/fetch/") ||
 		first == "transaction" && rest != "" && rest != "begin"
@@ -44,7 +44,7 @@ func (r routedCall) pinned() bool {
 
 func (r routedCall) send(ctx context.Context, consume func(*http.Response) error) (*http.Response, error) {
 	c := r.client
-	if r.pinned() {
+	if r.isPinned() {
 		return c.send(ctx, r.call, consume)
 	}
 	table, err := c.regions.table(ctx, c)
@@ -53,7 +53,7 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 	}
 	name := r.regionIn(table)
 	var previous error
-	for detours := 0; ; detours++ {
+	for reroutes := 0; ; reroutes++ {
 		path := r.path
 		response, err := r.memberOf(table, name).send(ctx, r.call, consume)
 		if err == nil {
@@ -66,10 +66,10 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" {
 			return nil, err
 		}
-		if detours > 0 && r.path == path { // refused again without a redirect, so the call spans regions: report the earlier refusal
+		if reroutes > 0 && r.path == path { // refused again without a redirect, so the call spans regions: report the earlier refusal
 			return nil, previous
 		}
-		if previous = err; detours == maxDetours {
+		if previous = err; reroutes == maxReroutes {
 			return nil, err
 		}
 		table, _ = c.regions.load(ctx, c) // if this fails, the refusal is returned below
@@ -99,7 +99,7 @@ func createsPlaced(path string) bool {
 
 // regionIn returns the one region of the call, or "".
 func (r routedCall) regionIn(table *regionTable) string {
-	if r.client.region != "" || !table.hasDetours() {
+	if r.client.region != "" || !table.hasRemoteRegions() {
 		return r.client.region
 	}
 	if regions, _ := table.regionsOf(r.call); len(slices.Compact(regions)) == 1 {
@@ -125,7 +125,7 @@ func (r routedCall) memberOf(table *regionTable, name string) *Client {
 // writeMany sends the items of a bulk write to their regions.
 func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 	c := r.client
-	if r.pinned() || c.region != "" || r.query.Has("transaction") {
+	if r.isPinned() || c.region != "" || r.query.Has("transaction") {
 		return c.writeMany(ctx, r.call)
 	}
 	table, err := c.regions.table(ctx, c)
@@ -133,13 +133,13 @@ func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 		return nil, err
 	}
 	original := routedCall{new(*r.call), c}
-	if table.hasDetours() {
+	if table.hasRemoteRegions() {
 		if regions, bodies := table.regionsOf(r.call); len(bodies) > 0 {
 			return original.writeParts(ctx, table, regions, bodies, nil)
 		}
 	}
 	items, err := c.writeMany(ctx, r.call)
-	if err != nil || !slices.ContainsFunc(items, outsideRegion) {
+	if err != nil || !slices.ContainsFunc(items, isOutsideRegion) {
 		return items, err
 	}
 	table, _ = c.regions.load(ctx, c) // if this fails, the items keep their errors
@@ -149,7 +149,7 @@ func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 	return items, nil
 }
 
-func outsideRegion(item Item) bool { return item.Err != nil && item.Err.Code == codeOutsideRegion }
+func isOutsideRegion(item Item) bool { return item.Err != nil && item.Err.Code == codeOutsideRegion }
 
 // writeParts sends one call for each region. Given the results of an earlier attempt, it sends only the items refused with codeOutsideRegion.
 func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions []string, bodies []json.RawMessage, earlier []Item) ([]Item, error) {
@@ -159,7 +159,7 @@ func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions 
 		if table.members[name] == nil {
 			name = "" // the client's own location takes these together
 		}
-		if earlier == nil || outsideRegion(earlier[i]) {
+		if earlier == nil || isOutsideRegion(earlier[i]) {
 			parts[name] = append(parts[name], i)
 		}
 	}
@@ -170,7 +170,7 @@ func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions 
 		}
 		part.body = body
 		results, err := r.memberOf(table, name).writeMany(ctx, &part)
-		if slices.ContainsFunc(results, outsideRegion) {
+		if slices.ContainsFunc(results, isOutsideRegion) {
 			r.client.regions.expire(r.client.cfg.Fabric)
 		}
 		if len(indexes) == len(items) {

@@ -19,32 +19,32 @@ const regionTableTTL = time.Minute
 
 // regionTables has the routing table of each fabric. Copies of a client with the same locations share it.
 type regionTables struct {
-	locations *locations // of that client; they are asked for the tables
-	byFabric  sync.Map   // of *regionTable
+	locations *locations // the client's own locations, from which the tables are loaded
+	byFabric  sync.Map   // *regionTable by fabric name
 }
 
 // regionTable says where the rows of a fabric are. It is never changed.
 type regionTable struct {
 	placements map[string]*Placement
-	members    map[string]*locations // of the regions that the client's own location does not serve
+	members    map[string]*locations // the locations of each region that the client's own location does not serve
 	expires    time.Duration
 }
 
 // table returns the routing table, and reloads it if it has expired. It returns nil if none was loaded yet and the client uses neither
 // Config.Regional nor InRegion, so that programs without regions make no extra request.
 func (ts *regionTables) table(ctx context.Context, c *Client) (*regionTable, error) {
-	known := ts.known(c.cfg.Fabric)
-	if known == nil && !c.cfg.Regional && c.region == "" || known != nil && c.machine.Clock.Monotonic() < known.expires {
-		return known, nil
+	cached := ts.cached(c.cfg.Fabric)
+	if cached == nil && !c.cfg.Regional && c.region == "" || cached != nil && c.machine.Clock.Monotonic() < cached.expires {
+		return cached, nil
 	}
 	table, err := ts.load(ctx, c)
-	if err != nil && known != nil { // the members may be up while the client's own location is down
-		return ts.store(c.cfg.Fabric, *known, c.machine.Clock.Monotonic()+regionTableTTL), nil
+	if err != nil && cached != nil { // the members may be up while the client's own location is down
+		return ts.store(c.cfg.Fabric, *cached, c.machine.Clock.Monotonic()+regionTableTTL), nil
 	}
 	return table, err
 }
 
-func (ts *regionTables) known(fabric string) *regionTable {
+func (ts *regionTables) cached(fabric string) *regionTable {
 	entry, _ := ts.byFabric.Load(fabric)
 	table, _ := entry.(*regionTable)
 	return table
@@ -57,8 +57,8 @@ func (ts *regionTables) store(fabric string, table regionTable, expires time.Dur
 }
 
 func (ts *regionTables) expire(fabric string) {
-	if known := ts.known(fabric); known != nil {
-		ts.store(fabric, *known, 0)
+	if cached := ts.cached(fabric); cached != nil {
+		ts.store(fabric, *cached, 0)
 	}
 }
 
@@ -91,9 +91,9 @@ func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, erro
 	if err != nil {
 		return nil, fmt.Errorf("listing the regions: %w", err)
 	}
-	table, before := regionTable{placements: answer.Placements, members: map[string]*locations{}}, ts.known(c.cfg.Fabric)
+	table, before := regionTable{placements: answer.Placements, members: map[string]*locations{}}, ts.cached(c.cfg.Fabric)
 	for _, r := range answer.Result {
-		urls := slices.DeleteFunc(r.URLs, func(u string) bool { return !usable(k.at, u) })
+		urls := slices.DeleteFunc(r.URLs, func(u string) bool { return !isUsableFrom(k.at, u) })
 		members, err := parseLocations(strings.Join(urls, ","))
 		if err != nil || r.Member || r.Outside == region.Forward && !c.cfg.Regional {
 			continue
@@ -110,8 +110,8 @@ func (l *locations) sameAs(other *locations) bool {
 	return l != nil && slices.Equal(slices.Sorted(slices.Values(l.list)), slices.Sorted(slices.Values(other.list)))
 }
 
-// hasDetours reports whether any call can need another location. If none can, no body has to be parsed. The table may be nil.
-func (t *regionTable) hasDetours() bool { return t != nil && len(t.members) > 0 }
+// hasRemoteRegions reports whether any call can need another location. If none can, no body has to be parsed. The table may be nil.
+func (t *regionTable) hasRemoteRegions() bool { return t != nil && len(t.members) > 0 }
 
 // regionsOf returns the region of each row that a call names, or "" where it cannot tell. For a body that is an array it also
 // returns the items. The table may be nil.
@@ -152,7 +152,7 @@ func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMess
 	return regions, items
 }
 
-// operations returns those of an atomic batch, or nil for another call.
+// operations returns the operations of an atomic batch, or nil for another call.
 func (k *call) operations() []Operation {
 	body, _ := k.body.(map[string]any)
 	operations, _ := body["operations"].([]Operation)

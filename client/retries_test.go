@@ -54,7 +54,7 @@ func TestFollowersOutlastABadGateway(t *testing.T) {
 		t.Errorf("the feed did not reach the second location: %v", err)
 	}
 	for _, status := range []int{502, 503, 504} {
-		if err := c.awaitLocation(t.Context(), errorFrom(status, nil)); err != nil {
+		if err := c.pauseIfTransient(t.Context(), errorFrom(status, nil)); err != nil {
 			t.Errorf("a consumer ends with %v", err)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 // A token has a version vector for each fabric, and the merge keeps the latest time of each origin (writing location).
 // Package api/session defines the format.
 const (
-	mergeAbove         = 4  // tokens
-	maxTokens          = 12 // older locations take 16
+	mergeAbove         = 4  // a session merges its tokens when it has more than this many
+	maxTokens          = 12 // older locations accept at most 16
 	plainTokenVersion  = 1
 	packedTokenVersion = 2
 	maxTokenSections   = 9

@@ -25,14 +25,14 @@ func (s Stream) Consume(ctx context.Context, subscription string, handle func(St
 	return s.consume(ctx, subscription, handle, nil)
 }
 
-// outcomes collects the results for the messages of a pull.
-type outcomes struct {
+// pullOutcomes collects the results for the messages of a pull.
+type pullOutcomes struct {
 	keyed            bool            // the subscription keeps the order of each key
 	blocked          map[string]bool // keys with a failed message
 	failed, released []string
 }
 
-func (o *outcomes) fail(m *StreamMessage) {
+func (o *pullOutcomes) fail(m *StreamMessage) {
 	o.failed = append(o.failed, m.ID)
 	if o.keyed && m.Key != "" {
 		o.blocked[m.Key] = true
@@ -40,7 +40,7 @@ func (o *outcomes) fail(m *StreamMessage) {
 }
 
 // committer acknowledges the handled messages, and records in o those that it cannot acknowledge.
-type committer func(ctx context.Context, bound Stream, lease string, o *outcomes)
+type committer func(ctx context.Context, bound Stream, lease string, o *pullOutcomes)
 
 // consume implements Consume. If commit is set, it acknowledges the messages.
 func (s Stream) consume(ctx context.Context, subscription string, handle func(StreamMessage) error, commit committer) error {
@@ -53,7 +53,7 @@ func (s Stream) consume(ctx context.Context, subscription string, handle func(St
 			err = s.handle(ctx, subscription, pulled, handle, commit)
 		}
 		if err != nil && ctx.Err() == nil {
-			if err = s.client.awaitLocation(ctx, err); err != nil {
+			if err = s.client.pauseIfTransient(ctx, err); err != nil {
 				return err
 			}
 			if global {
@@ -68,11 +68,11 @@ func (s Stream) consume(ctx context.Context, subscription string, handle func(St
 // ended. The messages share one lease, so after half of consumeLease it releases the unhandled ones, before an expiry
 // could count them as failed.
 func (s Stream) handle(ctx context.Context, subscription string, pulled Pulled, handle func(StreamMessage) error, commit committer) error {
-	defer s.keepLease(ctx, subscription, pulled.Lease)()
+	defer s.keepLeaseAlive(ctx, subscription, pulled.Lease)()
 	clock := s.client.machine.Clock
 	deadline := clock.Monotonic() + consumeLease/2
 	var done []string
-	o := outcomes{keyed: pulled.Type == "key-shared", blocked: map[string]bool{}}
+	o := pullOutcomes{keyed: pulled.Type == "key-shared", blocked: map[string]bool{}}
 	for _, m := range pulled.Messages {
 		switch {
 		case ctx.Err() != nil || clock.Monotonic() >= deadline || o.blocked[m.Key]:
@@ -99,9 +99,9 @@ func (s Stream) handle(ctx context.Context, subscription string, pulled Pulled, 
 	return err
 }
 
-// keepLease extends the lease of a pull until it is stopped. If that fails, the messages are
+// keepLeaseAlive extends the lease of a pull until it is stopped. If that fails, the messages are
 // redelivered when the lease expires.
-func (s Stream) keepLease(ctx context.Context, subscription, lease string) (stop func()) {
+func (s Stream) keepLeaseAlive(ctx context.Context, subscription, lease string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan struct{})
 	go func() {
@@ -113,8 +113,8 @@ func (s Stream) keepLease(ctx context.Context, subscription, lease string) (stop
 	return func() { cancel(); <-ended }
 }
 
-// awaitLocation pauses after a transient error, and returns any other error.
-func (c *Client) awaitLocation(ctx context.Context, err error) error {
+// pauseIfTransient pauses after a transient error, and returns any other error.
+func (c *Client) pauseIfTransient(ctx context.Context, err error) error {
 	var unreachable *UnreachableError
 	var refused *Error
 	if !errors.As(err, &unreachable) && !(errors.As(err, &refused) && refused.Undecided()) {
@@ -128,7 +128,7 @@ func (s Stream) failOver() Stream {
 	list := s.client.locations.list
 	index := slices.Index(list, s.client.bound)
 	for i := range list {
-		if next := list[(max(index, 0)+i)%len(list)]; len(list) > 1 && s.client.check(next) {
+		if next := list[(max(index, 0)+i)%len(list)]; len(list) > 1 && s.client.isHealthy(next) {
 			s.client = s.client.boundTo(next)
 			break
 		}

@@ -23,7 +23,7 @@ func (s Stream) ConsumeOnce(ctx context.Context, subscription string, handle fun
 			ready = append(ready, pendingAck{m, operations})
 		}
 		return err
-	}, func(ctx context.Context, bound Stream, lease string, o *outcomes) {
+	}, func(ctx context.Context, bound Stream, lease string, o *pullOutcomes) {
 		list := ready
 		ready = nil
 		bound.commit(ctx, subscription, lease, list, o)
@@ -32,7 +32,7 @@ func (s Stream) ConsumeOnce(ctx context.Context, subscription string, handle fun
 
 // commit commits the operations of several messages in one transaction. If that is refused or cannot be encoded,
 // it bisects the list to find the messages that fail.
-func (s Stream) commit(ctx context.Context, subscription, lease string, all []pendingAck, o *outcomes) {
+func (s Stream) commit(ctx context.Context, subscription, lease string, all []pendingAck, o *pullOutcomes) {
 	ack := Operation{Op: "ack", Stream: s.Name, Subscription: subscription, Lease: lease}
 	var list []pendingAck
 	var operations []Operation

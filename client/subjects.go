@@ -38,7 +38,7 @@ type ErasurePart struct {
 	Region        string                `json:"region"`
 	Record        string                `json:"record"`    // the hash of the name
 	State         string                `json:"state"`     // pending, removing, purging, purged or dropped
-	Documents     int                   `json:"documents"` // that the name had when it was erased
+	Documents     int                   `json:"documents"` // the number of documents that the name had when it was erased
 	Confirmations []ErasureConfirmation `json:"confirmations,omitempty"`
 	Waiting       []string              `json:"waiting,omitempty"` // members that have not confirmed
 	Evicted       []string              `json:"evicted,omitempty"` // former members, which cannot confirm

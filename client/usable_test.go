@@ -18,7 +18,7 @@ func TestUsableAddresses(t *testing.T) {
 		{"http://localhost:8400", "http://127.0.0.1:8401", true},
 		{"http://localhost:8400", "", false},
 	} {
-		if got := usable(c.reached, c.other); got != c.want {
+		if got := isUsableFrom(c.reached, c.other); got != c.want {
 			t.Errorf("from %s to %q: %v", c.reached, c.other, got)
 		}
 	}

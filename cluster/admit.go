@@ -12,18 +12,18 @@ import (
 type Admit struct {
 	Fabric  Fabric
 	Request JoinRequest
-	// Listed is true if the fabric's list names the location, or if the fabric has no list.
+	// Listed is true if the fabric's list of locations in the directory names the requester, or if the fabric has no list.
 	Listed bool
-	Needs  uint32    // the feature level (package feature) needed to read what the fabric holds
-	Mesh   int       // the most members in a full mesh; above it, all must support the links of replication/plan; 0 for no limit
+	Needs  uint32    // the feature level (package feature) that the requester needs to read the fabric's data
+	Mesh   int       // the maximum number of members in a full mesh; above it, all must support the links of replication/plan; 0 for no limit
 	Knows  uint32    // the lowest feature level of the members; 0 while one is unknown
 	Reply  JoinReply // the caller sets Tenant and Founding; Origin is set on admission
 
-	remembered clock.Origin
-	flushed    bool
+	remembered clock.Origin // the origin of the last Remember effect
+	flushed    bool         // a Flush effect was returned
 }
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (a *Admit) Next(_ int64, last Outcome) Effect {
 	if last.Err != nil {
 		return Done{Err: last.Err}
@@ -35,7 +35,7 @@ func (a *Admit) Next(_ int64, last Outcome) Effect {
 	}
 	a.Reply.Anchor, a.Reply.Address = anchor.Name, a.Fabric.Address(anchor)
 	if anchor.Origin != self {
-		return answer(a.Reply)
+		return doneWithReply(a.Reply)
 	}
 	r := a.Request
 	// A former member is admitted so that it can leave gracefully, since it may have been
@@ -71,7 +71,7 @@ func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 				a.Reply.Members = append(a.Reply.Members, mesh.Peer{Name: other.Name, Address: a.Fabric.Address(other)})
 			}
 		}
-		return answer(a.Reply)
+		return doneWithReply(a.Reply)
 	case r.Replaces != m.Origin && !replyLost:
 		return refuse(CodeRefused, "a location %q is a member of %s already: start it with its own data, or evict it first", r.Name, r.Fabric)
 	}

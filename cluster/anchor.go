@@ -31,9 +31,9 @@ type MoveAnchor struct {
 	// Gone declares that the current anchor will not return. The location takes over without asking it.
 	Gone bool
 
-	state moveState
-	old   member.Member
-	next  member.Member
+	state     moveState
+	oldAnchor member.Member
+	newAnchor member.Member
 }
 
 // moveState is the phase of a MoveAnchor run.
@@ -45,7 +45,7 @@ const (
 	moveDone
 )
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (a *MoveAnchor) Next(_ int64, last Outcome) Effect {
 	switch a.state {
 	case moveStart:
@@ -60,22 +60,22 @@ func (a *MoveAnchor) begin() Effect {
 	self, members := a.Fabric.Members()
 	local, _ := members.ByOrigin(self)
 	var joined, known bool
-	a.next, joined = members.ByName(a.Request.Location)
-	a.old, known = members.ByOrigin(members.Anchor())
+	a.newAnchor, joined = members.ByName(a.Request.Location)
+	a.oldAnchor, known = members.ByOrigin(members.Anchor())
 	switch {
 	case !joined:
 		return refuseNonMember(a.Fabric, a.Request.Location)
 	case !known:
 		return refuse(CodeRefused, "fabric %q is still being copied to this location", a.Fabric.Title())
-	case a.old.Origin == a.next.Origin:
+	case a.oldAnchor.Origin == a.newAnchor.Origin:
 		return Done{}
-	case a.old.Origin == self || a.Gone:
-		return a.pass(nil)
-	case a.Force && a.next.Origin != self:
-		return refuse(CodeRefused, "a takeover is committed by the location that takes over: ask %s for it, not %s", a.next.Name, local.Name)
+	case a.oldAnchor.Origin == self || a.Gone:
+		return a.commitHandover(nil)
+	case a.Force && a.newAnchor.Origin != self:
+		return refuse(CodeRefused, "a takeover is committed by the location that takes over: ask %s for it, not %s", a.newAnchor.Name, local.Name)
 	}
 	a.state, a.Request.Epoch = moveAwaitReply, members.Epoch()
-	return callAnchor(a.Fabric.Address(a.old), MethodAnchor, a.Request)
+	return callAnchor(a.Fabric.Address(a.oldAnchor), MethodAnchor, a.Request)
 }
 
 // CheckMember returns the refusal of MoveAnchor if a location is not a member of a fabric.
@@ -96,9 +96,9 @@ func (a *MoveAnchor) onReply(last Outcome) Effect {
 	var committed Stamp
 	err := last.Err
 	if err != nil {
-		err = anchorUnreachable(a.old.Name, err)
+		err = anchorUnreachable(a.oldAnchor.Name, err)
 	} else if err = json.Unmarshal(last.Body, &committed); err != nil {
-		err = fmt.Errorf("answer of the anchor %s: %w", a.old.Name, err)
+		err = fmt.Errorf("answer of the anchor %s: %w", a.oldAnchor.Name, err)
 	}
 	if err == nil {
 		a.state = moveDone
@@ -107,12 +107,12 @@ func (a *MoveAnchor) onReply(last Outcome) Effect {
 	if !a.Force {
 		return Done{Err: err}
 	}
-	return a.pass(err)
+	return a.commitHandover(err)
 }
 
-func (a *MoveAnchor) pass(cause error) Effect {
+func (a *MoveAnchor) commitHandover(cause error) Effect {
 	a.state = moveDone
-	return passAnchor(a.Fabric, a.next, cause)
+	return passAnchor(a.Fabric, a.newAnchor, cause)
 }
 
 // passAnchor commits next as the anchor of the next epoch.
@@ -136,7 +136,7 @@ type PassAnchor struct {
 	passed bool
 }
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (p *PassAnchor) Next(_ int64, last Outcome) Effect {
 	if last.Err != nil {
 		return Done{Err: &mesh.CallError{Code: CodeRefused, Message: last.Err.Error()}}
@@ -157,5 +157,5 @@ func (p *PassAnchor) Next(_ int64, last Outcome) Effect {
 		}
 		return e
 	}
-	return answer(Stamp{Time: p.Fabric.End(), Origin: self})
+	return doneWithReply(Stamp{Time: p.Fabric.End(), Origin: self})
 }

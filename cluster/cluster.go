@@ -60,9 +60,9 @@ const (
 const (
 	CodeNoFabric = "no-fabric" // the fabric is not at the location that was asked
 	CodeRefused  = "refused"   // asking again does not help
-	CodeNoMember = "no-member"
-	CodeNotYet   = "not-yet"
-	CodeLate     = "late" // the run had to end before the others were ready
+	CodeNoMember = "no-member" // the named location is not a member
+	CodeNotYet   = "not-yet"   // a later attempt may succeed
+	CodeLate     = "late"      // the run had to end before the others were ready
 )
 
 // Effect is the next action that a run asks its caller to perform.
@@ -143,8 +143,8 @@ type Fabric interface {
 	Remembered(name string) (Admission, error)
 	// Up reports whether a location is connected.
 	Up(name string) bool
-	// Lacking names a member that has not reported all local commits, or is empty.
-	Lacking() string
+	// LaggingMember names a member that has not reported all local commits, or is empty.
+	LaggingMember() string
 	// End returns the time of the last local commit.
 	End() clock.Time
 	// WritesRefused returns why this location must not commit, or nil.
@@ -156,14 +156,14 @@ func refuse(code, format string, args ...any) Done {
 	return Done{Err: &mesh.CallError{Code: code, Message: fmt.Sprintf(format, args...)}}
 }
 
-// answer ends a run with a reply.
-func answer(v any) Done {
+// doneWithReply ends a run with a reply.
+func doneWithReply(v any) Done {
 	body, err := json.Marshal(v)
 	return Done{Body: body, Err: err}
 }
 
-// refused reports whether err is a permanent refusal.
-func refused(err error) bool {
+// isPermanentRefusal reports whether err is a permanent refusal.
+func isPermanentRefusal(err error) bool {
 	var call *mesh.CallError
 	return errors.As(err, &call) && call.Code == CodeRefused
 }

@@ -34,7 +34,7 @@ func (p *place) Up(name string) bool                    { return slices.Contains
 func (p *place) End() clock.Time                        { return p.time }
 func (p *place) WritesRefused() error                   { return p.refused }
 
-func (p *place) Lacking() string {
+func (p *place) LaggingMember() string {
 	next := p.lacking[0]
 	p.lacking = p.lacking[1:]
 	return next
@@ -270,8 +270,8 @@ func TestReplace(t *testing.T) {
 		{"was taken off the list", "syd", replication.Evicted, false, false, "Salvage; Drop"},
 		{"was evicted from the planet", "syd", replication.Evicted, true, false, "Salvage; Retire; Out"},
 		{"an old copy of the system fabric", "syd", replication.Behind, true, false, "Salvage; Retire; Empty; join a"},
-		{"two processes", "syd", replication.TwoLive, true, false, "Salvage; " + errTwoLive.Error()},
-		{"an old copy of the anchor", "fra", replication.Behind, true, false, errAnchor.Error()},
+		{"two processes", "syd", replication.TwoLive, true, false, "Salvage; " + errDuplicateProcess.Error()},
+		{"an old copy of the anchor", "fra", replication.Behind, true, false, errIsAnchor.Error()},
 	} {
 		p := newPlace(t, c.here, "syd")
 		r := Replace{Fabric: p, Reason: c.reason, Planet: c.planet, Listed: func() bool { return c.listed },

@@ -30,10 +30,10 @@ type Evict struct {
 	anchor string // the anchor that was called; empty if it is this location
 }
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (e *Evict) Next(_ int64, last Outcome) Effect {
 	if e.begun {
-		return Done{Err: e.explain(last.Err)}
+		return Done{Err: e.wrapError(last.Err)}
 	}
 	e.begun = true
 	self, members := e.Fabric.Members()
@@ -55,7 +55,7 @@ func (e *Evict) Next(_ int64, last Outcome) Effect {
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
 }
 
-func (e *Evict) explain(err error) error {
+func (e *Evict) wrapError(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -46,7 +46,7 @@ type Stamp struct {
 
 const (
 	joinTimeout        = 5000 // per call, in milliseconds
-	joinRetry          = 200
+	joinRetryInterval  = 200
 	joinReportInterval = 5000 // between progress reports to the operator
 )
 
@@ -58,7 +58,7 @@ type Join struct {
 	Request JoinRequest
 	// Targets returns the addresses to ask. The list grows while other locations start.
 	Targets func() []string
-	// Waits is called periodically with the address that was asked and the reason for the delay.
+	// Waits is a progress callback. While the join is delayed, it is called periodically with the address that was asked and the reason.
 	Waits func(address string, err error)
 	Reply JoinReply // set when the run is done
 
@@ -70,11 +70,11 @@ type Join struct {
 	reportedAt int64
 }
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (j *Join) Next(now int64, last Outcome) Effect {
 	if !j.calling {
 		if last.Err != nil {
-			return j.failed(last.Err)
+			return j.fail(last.Err)
 		}
 		return j.startRound(now)
 	}
@@ -91,8 +91,8 @@ func (j *Join) Next(now int64, last Outcome) Effect {
 		return j.call(j.Reply.Address)
 	case err == nil:
 		err = fmt.Errorf("the anchor is %q now, according to the previous anchor", j.Reply.Anchor)
-	case refused(err):
-		return j.failed(err)
+	case isPermanentRefusal(err):
+		return j.fail(err)
 	}
 	return j.retryLater(now, err)
 }
@@ -113,7 +113,7 @@ func (j *Join) startRound(now int64) Effect {
 func (j *Join) call(address string) Effect {
 	body, err := json.Marshal(j.Request)
 	if err != nil {
-		return j.failed(err)
+		return j.fail(err)
 	}
 	return Call{Address: address, Method: MethodJoin, Body: body, Timeout: joinTimeout}
 }
@@ -125,9 +125,9 @@ func (j *Join) retryLater(now int64, err error) Effect {
 		j.reported, j.reportedAt = true, now
 		j.Waits(j.address, err)
 	}
-	return Sleep{Millis: joinRetry}
+	return Sleep{Millis: joinRetryInterval}
 }
 
-func (j *Join) failed(err error) Done {
+func (j *Join) fail(err error) Done {
 	return Done{Err: fmt.Errorf("joining %s through %s: %w", j.Request.Fabric, j.address, err)}
 }

@@ -16,7 +16,7 @@ type HandOver struct {
 	begun bool
 }
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (h *HandOver) Next(_ int64, last Outcome) Effect {
 	if h.begun {
 		return Done{Err: last.Err}
@@ -53,7 +53,7 @@ type Drain struct {
 
 const drainPollInterval = 20 // milliseconds
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (d *Drain) Next(_ int64, last Outcome) Effect {
 	self, members := d.Fabric.Members()
 	switch {
@@ -67,7 +67,7 @@ func (d *Drain) Next(_ int64, last Outcome) Effect {
 	case self != d.self || members.StateOf(self) >= member.Evicting:
 		return refuse(CodeRefused, "this location was evicted from fabric %q before the others had all that was committed here", d.Fabric.Title())
 	}
-	if d.laggingMember = d.Fabric.Lacking(); d.laggingMember == "" {
+	if d.laggingMember = d.Fabric.LaggingMember(); d.laggingMember == "" {
 		return Done{}
 	}
 	return Sleep{Millis: drainPollInterval}
@@ -85,11 +85,11 @@ type Leave struct {
 	self        clock.Origin
 }
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (l *Leave) Next(now int64, last Outcome) Effect {
 	if l.phase == nil {
 		l.self, _ = l.Fabric.Members()
-		l.phase, l.onPhaseDone = (&HandOver{Fabric: l.Fabric}).Next, l.handedOver
+		l.phase, l.onPhaseDone = (&HandOver{Fabric: l.Fabric}).Next, l.onHandedOver
 	}
 	e := l.phase(now, last)
 	if done, ok := e.(Done); ok {
@@ -98,28 +98,28 @@ func (l *Leave) Next(now int64, last Outcome) Effect {
 	return e
 }
 
-func (l *Leave) handedOver(err error) Effect {
+func (l *Leave) onHandedOver(err error) Effect {
 	if err != nil {
-		return l.end(Gate{Open: true}, err) // the last member stays, even if the fabric's list of locations omits it
+		return l.finishAfter(Gate{Open: true}, err) // the last member stays, even if the fabric's list of locations omits it
 	}
-	l.phase, l.onPhaseDone = (&Drain{Fabric: l.Fabric}).Next, l.drained
-	return Gate{}
+	l.phase, l.onPhaseDone = (&Drain{Fabric: l.Fabric}).Next, l.onDrained
+	return Gate{} // closes the fabric for writes
 }
 
-func (l *Leave) drained(err error) Effect {
+func (l *Leave) onDrained(err error) Effect {
 	switch {
 	case err != nil:
 		return Done{Err: err}
 	case l.Cancelled():
-		return l.end(Gate{Open: true}, nil)
+		return l.finishAfter(Gate{Open: true}, nil)
 	}
 	request := EvictRequest{Fabric: l.Fabric.ID(), Location: l.Location, Origin: l.self}
 	l.phase, l.onPhaseDone = (&Evict{Fabric: l.Fabric, Request: request}).Next, func(err error) Effect { return Done{Err: err} }
 	return Gate{Final: true}
 }
 
-// end ends the run after one more effect.
-func (l *Leave) end(e Effect, err error) Effect {
+// finishAfter ends the run after one more effect.
+func (l *Leave) finishAfter(e Effect, err error) Effect {
 	l.phase = func(int64, Outcome) Effect { return Done{Err: err} }
 	l.onPhaseDone = func(err error) Effect { return Done{Err: err} }
 	return e

@@ -17,10 +17,10 @@ type Drop struct{}
 // it joins again and replaces its former incarnation.
 type Retire struct{}
 
-// Out stops this location, which was evicted from the planet (the whole installation).
+// Out is the effect that stops this location, because it was evicted from the planet (the whole installation).
 type Out struct{}
 
-// Empty deletes the fabric's local data before it is copied again.
+// Empty is the effect that deletes the fabric's local data before it is copied again.
 type Empty struct{}
 
 func (Salvage) effect() {}
@@ -47,7 +47,7 @@ type Replace struct {
 	joining  *Join
 }
 
-// Next takes a step.
+// Next takes the outcome of the previous effect and returns the next effect.
 func (r *Replace) Next(now int64, last Outcome) Effect {
 	switch {
 	case r.joining != nil:
@@ -59,7 +59,7 @@ func (r *Replace) Next(now int64, last Outcome) Effect {
 	switch r.steps {
 	case 1:
 		if self, members := r.Fabric.Members(); self != 0 && self == members.Anchor() && r.Reason != replication.Evicted {
-			return Done{Err: errAnchor}
+			return Done{Err: errIsAnchor}
 		}
 		return Salvage{}
 	case 2:
@@ -67,7 +67,7 @@ func (r *Replace) Next(now int64, last Outcome) Effect {
 			return Drop{} // if it is listed again, the location joins as a new member
 		}
 		if r.Reason == replication.TwoLive {
-			return Done{Err: errTwoLive}
+			return Done{Err: errDuplicateProcess}
 		}
 		return Retire{}
 	case 3:
@@ -81,6 +81,6 @@ func (r *Replace) Next(now int64, last Outcome) Effect {
 }
 
 var (
-	errAnchor  = errors.New("this location is the fabric's anchor: stop it, run the anchor takeover at another location, then start it again with an empty data folder")
-	errTwoLive = errors.New("two processes run with the data of this incarnation: stop one of them, then restart the other")
+	errIsAnchor         = errors.New("this location is the fabric's anchor: stop it, run the anchor takeover at another location, then start it again with an empty data folder")
+	errDuplicateProcess = errors.New("two processes run with the data of this incarnation: stop one of them, then restart the other")
 )

@@ -16,7 +16,7 @@ type CellsHead struct {
 	Ranges []CellRange // deleted before the cells are applied
 }
 
-// CellRange is the keys in [From, To). A nil To is no bound.
+// CellRange is the key range [From, To). A nil To means no upper bound.
 type CellRange struct{ From, To []byte }
 
 // AppendCellsHead begins the data of a Cells change.
@@ -44,7 +44,7 @@ func appendOptional(dst, b []byte) []byte {
 	return append(AppendUvarint(dst, uint64(len(b))+1), b...)
 }
 
-func (r *Reader) optional() []byte {
+func (r *Reader) optionalBytes() []byte {
 	n := r.Uvarint()
 	if n == 0 {
 		return nil
@@ -52,10 +52,10 @@ func (r *Reader) optional() []byte {
 	return r.Fixed(int(min(n-1, math.MaxInt32)))
 }
 
-// CellsChange is the validated data of a Cells change. Its slices are parts of that data.
+// CellsChange is the validated data of a Cells change. Its byte slices alias that data.
 type CellsChange struct {
 	CellsHead
-	Count int // of cells
+	Count int // the number of cells
 	cells []byte
 }
 
@@ -67,7 +67,7 @@ func DecodeCells(data []byte) (CellsChange, error) {
 		r.Fail("the size of the table is negative")
 	}
 	for range r.Count(2) {
-		c.Ranges = append(c.Ranges, CellRange{r.Bytes(), r.optional()})
+		c.Ranges = append(c.Ranges, CellRange{r.Bytes(), r.optionalBytes()})
 	}
 	c.cells = data[r.off:]
 	for keyLength := 0; r.Len() > 0; c.Count++ {
@@ -76,7 +76,7 @@ func DecodeCells(data []byte) (CellsChange, error) {
 			r.Fail("a key shares more bytes than the previous one has")
 		}
 		keyLength = shared + len(r.Bytes())
-		r.optional()
+		r.optionalBytes()
 	}
 	if r.err != nil {
 		return CellsChange{}, r.err
@@ -84,12 +84,12 @@ func DecodeCells(data []byte) (CellsChange, error) {
 	return c, nil
 }
 
-// Each visits the cells, with a prefix before each key. The key is valid during the visit.
+// Each calls visit for each cell, with prefix prepended to its key. The key is valid only during the call. A nil value is a deletion.
 func (c *CellsChange) Each(prefix []byte, visit func(key, value []byte)) {
 	key := append([]byte{}, prefix...)
 	for r := NewReader("cells", c.cells); r.Len() > 0; {
 		key = key[:len(prefix)+int(r.Byte())]
 		key = append(key, r.Bytes()...)
-		visit(key, r.optional())
+		visit(key, r.optionalBytes())
 	}
 }

@@ -16,7 +16,7 @@ import (
 // each other.
 const maxGenerators = 48
 
-// SeenBy returns the dependencies of an entry, or false if they are unknown.
+// SeenBy looks up the dependency vector of the log entry with a given origin and time. It returns false if that is unknown.
 type SeenBy func(entry clock.Row) (clock.Vector, bool)
 
 // CompactBatch encodes a batch for the wire, with each entry's dependencies reduced to its generators. past has the dependencies of the
@@ -36,7 +36,7 @@ func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 		}
 		if !e.Deps.Equal(past.Deps) {
 			flags |= flagDeps
-			if reduced, ok := generators(past.Deps, e.Deps, seenBy); ok {
+			if reduced, ok := reduceToGenerators(past.Deps, e.Deps, seenBy); ok {
 				flags, rows = flags|entryGenerators, reduced
 			}
 		}
@@ -55,20 +55,20 @@ func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 	return dst
 }
 
-// generators takes the previous vector and the current one. It returns a copy of the current one in which every row
+// reduceToGenerators takes the previous vector and the current one. It returns a copy of the current one in which every row
 // that other rows imply is reset to its previous value. It returns false if no row can be reset, or if Expand would not restore
 // the current vector.
-func generators(previous, current clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
+func reduceToGenerators(previous, current clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
 	reduced := current.Clone()
-	var risen []int
-	eachAdvanced(previous, current, func(i int, old clock.Time) { risen, reduced[i].Time = append(risen, i), old })
-	if len(risen) < 2 {
+	var advanced []int
+	forEachAdvanced(previous, current, func(i int, old clock.Time) { advanced, reduced[i].Time = append(advanced, i), old })
+	if len(advanced) < 2 {
 		return nil, false
 	}
 	// An entry depends only on earlier entries, so the newest remaining one is a generator.
-	slices.SortFunc(risen, func(a, b int) int { return -cmp.Compare(current[a].Time, current[b].Time) })
+	slices.SortFunc(advanced, func(a, b int) int { return -cmp.Compare(current[a].Time, current[b].Time) })
 	rebuilt, count := reduced.Clone(), 0
-	for _, i := range risen {
+	for _, i := range advanced {
 		if rebuilt[i].Time >= current[i].Time {
 			continue
 		}
@@ -77,29 +77,29 @@ func generators(previous, current clock.Vector, seenBy SeenBy) (clock.Vector, bo
 			return nil, false
 		}
 		reduced[i], rebuilt[i] = current[i], current[i]
-		raiseRows(rebuilt, seen)
+		mergeMax(rebuilt, seen)
 		count++
 	}
-	return reduced, count < len(risen) && rebuilt.Equal(current)
+	return reduced, count < len(advanced) && rebuilt.Equal(current)
 }
 
 // Expand completes the dependencies of a compact entry in place. reduced is the result of Coded.Decode, and previous holds the dependencies of the
 // previous entry. If seenBy does not know a generator, Expand returns false and leaves reduced invalid.
 func Expand(previous, reduced clock.Vector, seenBy SeenBy) bool {
 	generatorRows := make([]clock.Row, 0, maxGenerators)
-	eachAdvanced(previous, reduced, func(i int, _ clock.Time) { generatorRows = append(generatorRows, reduced[i]) })
+	forEachAdvanced(previous, reduced, func(i int, _ clock.Time) { generatorRows = append(generatorRows, reduced[i]) })
 	for _, entry := range generatorRows {
 		seen, ok := seenBy(entry)
 		if !ok {
 			return false
 		}
-		raiseRows(reduced, seen)
+		mergeMax(reduced, seen)
 	}
 	return true
 }
 
-// eachAdvanced visits the rows whose time has risen between the previous vector and the current one.
-func eachAdvanced(previous, current clock.Vector, visit func(i int, old clock.Time)) {
+// forEachAdvanced visits the rows whose time has risen between the previous vector and the current one.
+func forEachAdvanced(previous, current clock.Vector, visit func(i int, old clock.Time)) {
 	j := 0
 	for i, row := range current {
 		for j < len(previous) && previous[j].Origin < row.Origin {
@@ -111,8 +111,8 @@ func eachAdvanced(previous, current clock.Vector, visit func(i int, old clock.Ti
 	}
 }
 
-// raiseRows raises the rows of v to those of w in place. It adds none.
-func raiseRows(v, w clock.Vector) {
+// mergeMax sets each row of v to the maximum of its times in v and w. It ignores origins that v lacks.
+func mergeMax(v, w clock.Vector) {
 	for i, j := 0, 0; i < len(v) && j < len(w); {
 		switch a, b := &v[i], &w[j]; {
 		case a.Origin == b.Origin:

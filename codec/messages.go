@@ -72,7 +72,7 @@ func AppendMessage(dst []byte, m *Message) []byte {
 // MessageReader reads a batch message by message.
 type MessageReader struct {
 	Producer Producer
-	Messages int // not yet read
+	Messages int // the number of unread messages
 	r        Reader
 }
 

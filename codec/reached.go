@@ -68,7 +68,7 @@ func (l *MessageRun) before(s clock.Stamp, index uint32) bool {
 	return l.Stamp.Less(s) || l.Stamp == s && l.Last < index
 }
 
-// find returns the first run that does not end before a message.
+// find returns the index of the first run in Pending that does not end before the given message.
 func (r *Checkpoint) find(s clock.Stamp, index uint32) int {
 	at, _ := slices.BinarySearchFunc(r.Pending, s, func(l MessageRun, s clock.Stamp) int {
 		if l.before(s, index) {

@@ -55,7 +55,7 @@ func DecodePayload(data []byte) (Payload, error) {
 
 // AppendStripped appends a body without the payloads of one collection, or without any payloads if collection is empty.
 func AppendStripped(dst, body []byte, collection string, generation uint32) ([]byte, error) {
-	return appendWithout(dst, body, func(kind ChangeKind, name []byte, changeGeneration uint32) bool {
+	return appendStrippedIf(dst, body, func(kind ChangeKind, name []byte, changeGeneration uint32) bool {
 		if collection == "" {
 			return kind == Messages || kind == Cells
 		}
@@ -63,8 +63,8 @@ func AppendStripped(dst, body []byte, collection string, generation uint32) ([]b
 	})
 }
 
-// appendWithout appends a body without the payloads that a function selects.
-func appendWithout(dst, body []byte, strips func(kind ChangeKind, collection []byte, generation uint32) bool) ([]byte, error) {
+// appendStrippedIf appends an entry's body, with a Payload record in place of each payload that shouldStrip selects.
+func appendStrippedIf(dst, body []byte, shouldStrip func(kind ChangeKind, collection []byte, generation uint32) bool) ([]byte, error) {
 	r := NewReader("changes", body)
 	var name []byte
 	var changeGeneration uint32
@@ -83,7 +83,7 @@ func appendWithout(dst, body []byte, strips func(kind ChangeKind, collection []b
 			continue
 		}
 		data := r.Bytes()
-		if r.err != nil || !strips(kind, name, changeGeneration) {
+		if r.err != nil || !shouldStrip(kind, name, changeGeneration) {
 			dst = append(dst, body[start:r.off]...)
 			continue
 		}
@@ -167,7 +167,7 @@ func StripCells(t clock.Time, data []byte) ([]byte, error) {
 	if err != nil || !p.strippable() {
 		return data, err
 	}
-	if p.body, err = appendWithout(nil, p.body, func(kind ChangeKind, _ []byte, _ uint32) bool { return kind == Cells }); err != nil {
+	if p.body, err = appendStrippedIf(nil, p.body, func(kind ChangeKind, _ []byte, _ uint32) bool { return kind == Cells }); err != nil {
 		return nil, err
 	}
 	p.flags = recordCellsStripped<<flagBits | p.flags&(1<<flagBits-1)

@@ -20,11 +20,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Database has the operations on one fabric that involve rights, limits or metering. Package api/functions implements it, and its errors are those of
-// package errcode. Runners read the fabric directly.
+// Database has the operations on one fabric that involve permissions, limits or metering. Package api/functions implements it,
+// and its errors are those of package errcode. The runners of functions and pipelines read the fabric directly.
 type Database interface {
 	consumer.Database
-	// Transact runs do in a transaction, which the tenant pays for. It runs do again after a write conflict.
+	// Transact runs do in a transaction that is charged to the tenant. It runs do again after a write conflict.
 	Transact(ctx context.Context, options TxOptions, do func(context.Context, Tx) error) error
 	// CallAction calls the action options.As, and acknowledges the messages after it has succeeded.
 	CallAction(ctx context.Context, options TxOptions, call Invocation) error
@@ -40,8 +40,8 @@ type Database interface {
 	AwaitSecondCopy(ctx context.Context, commits clock.Vector) error
 	// CheckStorage fails while the tenant has used up its storage.
 	CheckStorage(ctx context.Context) error
-	// Turn waits for a CPU slot of the tenant, for work outside of Transact. When it is done, the caller passes to
-	// end the time that it has already charged through the turn.
+	// Turn waits for a CPU slot of the tenant, for work outside of Transact. end releases the slot; its argument is the CPU time
+	// that the caller has already charged through turn.
 	Turn(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
 }
 
@@ -53,7 +53,7 @@ type TxOptions struct {
 
 // Tx is a transaction of a Database. It belongs to one goroutine.
 type Tx interface {
-	// Storage returns the transaction of the fabric, which checks no rights.
+	// Storage returns the underlying fabric transaction, which checks no permissions.
 	Storage() *fabric.Tx
 	// Publish publishes messages with the commit.
 	Publish(ctx context.Context, stream string, messages []consumer.Message) error
@@ -93,7 +93,8 @@ type Env struct {
 	CheckGrowth func() error // fails while the tenant stores so much that state must not grow; nil for no limit
 }
 
-// Loggable returns what the log may show of an error about a message. In a region that is only the code, because erasure cannot reach the log.
+// Loggable returns the part of a message's error that may go to the server log. In a region that is only the error code,
+// because personal data could not be erased from that log.
 func (e Env) Loggable(err error) any {
 	if e.Fabric.Scope.Region != "" {
 		return errcode.From(err).Code
@@ -101,7 +102,7 @@ func (e Env) Loggable(err error) any {
 	return err
 }
 
-// Consumer returns a consumer of a stream of the fabric. The parameters are its fields.
+// Consumer returns a consumer of a stream of the fabric. See consumer.Consumer for the parameters.
 func (e Env) Consumer(stream, subscription, deadLetters string, since int64) consumer.Consumer {
 	return consumer.Consumer{Fabric: e.Fabric, Streams: e.Streams, DB: e.DB, Clock: e.Clock, Stream: stream, Subscription: subscription, DeadLetters: deadLetters, Since: since}
 }

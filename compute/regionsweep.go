@@ -11,12 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// sweepMargin covers the offset between clocks, and the time in which a supervisor reacts to a change.
+// sweepMargin allows for clock skew, and for the time that a supervisor takes to react to a change.
 const sweepMargin = 10 * time.Second
 
-// SweepRegion removes the subscriptions of a region that no function or pipeline needs. It first waits until this location has all earlier
-// definitions of those, because a subscription can arrive before its definition. It also waits until all locations know that the definition was
-// dropped. Otherwise one of them would declare the subscription again and repeat its messages.
+// SweepRegion garbage-collects the subscriptions of a region that no function or pipeline needs: those that obsolete lists both
+// before and after a wait. It waits until this location has all earlier definitions, because a subscription can replicate
+// before its definition. It also waits until all locations know that the definition was dropped. Otherwise one of them would
+// declare the subscription again and repeat its messages.
 func (e Env) SweepRegion(ctx context.Context, obsolete func() ([]SubscriptionID, error), remove func(context.Context, SubscriptionID) error) error {
 	candidates, err := obsolete()
 	if err != nil || len(candidates) == 0 {
@@ -37,12 +38,12 @@ func (e Env) SweepRegion(ctx context.Context, obsolete func() ([]SubscriptionID,
 	return err
 }
 
-// awaitDefinitions returns some time after all locations have all that was written to the parent before the call.
+// awaitDefinitions waits until every write to the parent fabric that precedes the call has reached all locations, and then for sweepMargin.
 func (e Env) awaitDefinitions(ctx context.Context) error {
 	until := e.Clock.WallMs() + sweepMargin.Milliseconds()
 	var seen clock.Vector
 	for stable := false; !stable; {
-		parent, err := scope.Definitions(e.Fabric)
+		parent, err := scope.DefiningFabric(e.Fabric)
 		if err != nil {
 			return err
 		}

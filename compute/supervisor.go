@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Task is background work that a stored definition asks for.
+// Task is background work for a stored definition, such as that of a function or pipeline.
 type Task struct {
 	Name    string // unique among the tasks of a supervisor
 	Version any    // comparable; a task with another version replaces the running one
@@ -43,11 +43,11 @@ type SupervisorConfig struct {
 	Log     *slog.Logger
 }
 
-// Supervisor keeps the running tasks of one fabric equal to those that its stored definitions ask for. It does not poll: it lists the tasks
-// when a definition or the schema has changed, and other commits do not wake it. It is safe for concurrent use.
+// Supervisor reconciles the running tasks of one fabric with its stored definitions. It does not poll: it lists the tasks when
+// a definition or the schema has changed, and other commits do not wake it. It is safe for concurrent use.
 type Supervisor struct {
-	cfg     SupervisorConfig
-	removed []removedTask // whose cleanup is pending
+	cfg             SupervisorConfig
+	pendingCleanups []removedTask // stopped tasks whose Cleanup has not succeeded yet
 
 	mu      sync.Mutex // guards the map for Status; only the goroutine of Run changes it
 	running map[string]*runningTask
@@ -62,7 +62,7 @@ type runningTask struct {
 
 type removedTask struct {
 	Task
-	failures int // of its cleanup
+	failures int // failed calls of Cleanup
 }
 
 // warnAfterCleanups is the number of failed cleanups after which a warning is logged. The first failures are normal: a
@@ -86,7 +86,7 @@ func (s *Supervisor) Status(name string) error {
 	return nil
 }
 
-// FirstStatus returns the error of the first task by name that has a prefix and does not work, or nil.
+// FirstStatus returns the error of the alphabetically first failing task whose name has the prefix, or nil.
 func (s *Supervisor) FirstStatus(prefix string) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +124,7 @@ func (s *Supervisor) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			s.cfg.Log.Warn("the "+s.cfg.Kind+"s of a fabric cannot be listed; the location tries again", "error", err)
 		}
-		if err == nil && len(s.removed) == 0 {
+		if err == nil && len(s.pendingCleanups) == 0 {
 			failures = 0
 			retry.Stop()
 			continue
@@ -146,16 +146,16 @@ func (s *Supervisor) reconcile(ctx context.Context) error {
 	}
 	for _, t := range s.stopExcept(listed) {
 		if t.Cleanup != nil {
-			s.removed = append(s.removed, removedTask{Task: t})
+			s.pendingCleanups = append(s.pendingCleanups, removedTask{Task: t})
 		}
 	}
 	var pending []removedTask
-	for _, t := range s.removed {
+	for _, t := range s.pendingCleanups {
 		if !listed[t.id()] && !s.cleanUp(ctx, &t) {
 			pending = append(pending, t)
 		}
 	}
-	s.removed = pending
+	s.pendingCleanups = pending
 	for _, t := range tasks {
 		if s.running[t.Name] == nil {
 			s.start(ctx, t)
@@ -209,13 +209,13 @@ func (s *Supervisor) start(ctx context.Context, task Task) {
 	healthy := func() { t.failure.Store(nil) }
 	go func() {
 		defer close(t.done)
-		Retry(ctx, s.cfg.Clock, s.cfg.Backoff, func(ctx context.Context) error { return t.Run(ctx, healthy) }, func(err error) { s.failed(t, err) })
+		Retry(ctx, s.cfg.Clock, s.cfg.Backoff, func(ctx context.Context) error { return t.Run(ctx, healthy) }, func(err error) { s.recordFailure(t, err) })
 		healthy()
 	}()
 }
 
-// failed makes an error the status of a task, and logs it unless it repeats the last one.
-func (s *Supervisor) failed(t *runningTask, err error) {
+// recordFailure makes an error the status of a task, and logs it unless it repeats the last one.
+func (s *Supervisor) recordFailure(t *runningTask, err error) {
 	if errors.Is(err, ErrRestart) || errcode.From(err).Code == errcode.ShuttingDown {
 		return
 	}

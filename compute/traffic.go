@@ -9,7 +9,7 @@ import (
 // Use is what a worker (a function or pipeline) does with an Endpoint.
 type Use string
 
-// The uses.
+// The values of Use.
 const (
 	Input  Use = "input"  // it handles the messages or changes
 	Lookup Use = "lookup" // it reads documents
@@ -78,8 +78,8 @@ func (t *Traffic) Add(worker, version string, e Endpoint, n int) {
 	}
 }
 
-// Of returns the counts of one version of a worker, sorted by name.
-func (t *Traffic) Of(worker, version string) (out []Connection) {
+// Connections returns the counts of one version of a worker, sorted by name.
+func (t *Traffic) Connections(worker, version string) (out []Connection) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if w := t.workers[worker]; w.version == version {

@@ -151,11 +151,11 @@ func (d *Document) CountFromHidden(old value.Value, existed bool, ops []Op, decl
 		if ops[i].Kind != OpCount {
 			continue
 		}
-		shown := int64(0)
+		visible := int64(0)
 		if v, _ := old.At(ops[i].Path); existed {
-			shown, _ = Units(v, decls.At(ops[i].Path).Scale)
+			visible, _ = Units(v, decls.At(ops[i].Path).Scale)
 		}
-		ops[i].Number += shown - d.Bounded(ops[i].Path).Sum
+		ops[i].Number += visible - d.Bounded(ops[i].Path).Sum
 	}
 }
 

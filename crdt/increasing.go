@@ -88,6 +88,7 @@ func (m *merge) refuseSealed(s *Slots) bool {
 	return true
 }
 
+// clearSeals removes the seals that the merged operation has seen.
 func (m *merge) clearSeals(list []Seal) []Seal {
 	return slices.DeleteFunc(list, func(s Seal) bool { return m.seen(s.Stamp) })
 }
@@ -110,7 +111,7 @@ func (c contest) highest(base value.Value, present bool, stamp clock.Stamp, s *S
 	return base, present
 }
 
-// adoptMax takes over the stable candidates that were written while the field was still declared as a plain maximum.
+// adoptMax moves into Raises the stable candidates that were written while the field was still declared as a plain maximum.
 func (s *Slots) adoptMax(stable clock.Vector) {
 	s.Max = slices.DeleteFunc(s.Max, func(c Candidate) bool {
 		if covers(stable, c.Stamp) {

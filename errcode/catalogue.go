@@ -103,7 +103,7 @@ const (
 	QueryVariable         Code = "query-variable-name"
 	QueryRedeclared       Code = "query-variable-redeclared"
 	QueryUnknownVariable  Code = "query-variable-unknown"
-	QueryTooManyParts     Code = "query-too-many-collections" // the parts are collections
+	QueryTooManyParts     Code = "query-too-many-collections" // too many collections
 	QueryNesting          Code = "query-nesting"
 	QueryUnknownFunction  Code = "query-function-unknown"
 	QueryArgumentNumber   Code = "query-function-arguments"
@@ -227,7 +227,7 @@ func dataRows() []Row {
 		{CollectionNotFound, 404, 1203, "collection or view not found", "Check the name and the fabric, or create the collection with POST /collection. One that was created at another location may still be on its way.", 0},
 		{CollectionExists, 409, 1207, "duplicate name", "Choose another name, or use the collection that exists.", 0},
 		{CollectionType, 400, 1218, "wrong type of collection", "Use a collection of the kind that the operation needs: documents, edges (type 3), key-values, or a stream. In C8QL, a name with a hyphen stands in backticks.", 0},
-		{DocumentNotFound, 404, 1202, "document not found", absentHelp, 0},
+		{DocumentNotFound, 404, 1202, "document not found", documentNotFoundHelp, 0},
 		{KeyNotFound, 404, 101000, "key not found", "Check the key; the entry may have expired.", 0},
 		{DuplicateKey, 409, 1210, "unique constraint violated", duplicateHelp, 0},
 		{UniqueViolated, 409, 1210, "unique constraint violated", "Another document has these values in a unique index. Change the values, or update that document.", 0},
@@ -394,8 +394,8 @@ func graphRows() []Row {
 
 // The help texts of the errors on hot paths.
 const (
-	absentHelp    = "Check the key. A document that was written at another location may still be on its way: send the session token of the write."
-	duplicateHelp = "Choose another key, or replace the document with `overwrite=true`."
+	documentNotFoundHelp = "Check the key. A document that was written at another location may still be on its way: send the session token of the write."
+	duplicateHelp        = "Choose another key, or replace the document with `overwrite=true`."
 )
 
 // Lookup returns the row of a code. An unknown code gives the row of Internal, so that
@@ -403,7 +403,7 @@ const (
 func Lookup(c Code) Row {
 	switch c { // the errors of hot paths, without building the table
 	case DocumentNotFound:
-		return Row{Code: c, Status: 404, Num: 1202, Text: "document not found", Help: absentHelp}
+		return Row{Code: c, Status: 404, Num: 1202, Text: "document not found", Help: documentNotFoundHelp}
 	case DuplicateKey:
 		return Row{Code: c, Status: 409, Num: 1210, Text: "unique constraint violated", Help: duplicateHelp}
 	}

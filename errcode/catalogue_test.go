@@ -111,7 +111,7 @@ func TestHelp(t *testing.T) {
 			t.Errorf("%s", text)
 		}
 	}
-	if got := plainHelp("See [a](b.md) and `c`, [d](e)."); got != "See a and c, d." {
+	if got := stripMarkdown("See [a](b.md) and `c`, [d](e)."); got != "See a and c, d." {
 		t.Errorf("%q", got)
 	}
 }

@@ -27,9 +27,9 @@ type Error struct {
 	ID, Key, Rev string
 	// RetryAfter is in seconds, above zero when trying again can help.
 	RetryAfter int
-	// Present is the value of the increasing field that a write did not raise.
+	// Present is the current value of an increasing field (one that may only rise), if a write failed to raise it.
 	Present value.Value
-	help    string // what to do next, as the catalogue has it
+	help    string // the caller's next action, from the catalogue
 	// InDoubt means that a refused write may have happened, because the store failed while writing it.
 	InDoubt bool
 	// Function has the code and the data of a FunctionError.
@@ -93,13 +93,13 @@ func (e *Error) AppendJSON(dst []byte) []byte {
 	dst = append(dst, `{"error":true,"code":`...)
 	dst = strconv.AppendInt(dst, int64(e.Status), 10)
 	if e.help != "" {
-		dst = AppendText(append(dst, `,"errorHelp":`...), plainHelp(e.help))
+		dst = AppendText(append(dst, `,"errorHelp":`...), stripMarkdown(e.help))
 	}
-	return e.appendRest(append(dst, ','))
+	return e.appendDetails(append(dst, ','))
 }
 
-// plainHelp removes Markdown from a text of the catalogue: the quotes around code, and the targets of links.
-func plainHelp(text string) string {
+// stripMarkdown removes Markdown from a text of the catalogue: the quotes around code, and the targets of links.
+func stripMarkdown(text string) string {
 	var out strings.Builder
 	for text = strings.ReplaceAll(text, "`", ""); ; {
 		before, link, found := strings.Cut(text, "[")
@@ -116,12 +116,12 @@ func plainHelp(text string) string {
 // AppendItem appends the error as an item of a bulk reply. It has no code and names no document, because clients
 // recognize successful items by their _id.
 func (e *Error) AppendItem(dst []byte) []byte {
-	plain := *e
-	plain.ID = ""
-	return plain.appendRest(append(dst, `{"error":true,`...))
+	item := *e
+	item.ID = ""
+	return item.appendDetails(append(dst, `{"error":true,`...))
 }
 
-func (e *Error) appendRest(dst []byte) []byte {
+func (e *Error) appendDetails(dst []byte) []byte {
 	dst = append(dst, `"errorNum":`...)
 	dst = strconv.AppendInt(dst, int64(e.Num), 10)
 	dst = AppendText(append(dst, `,"errorMessage":`...), e.Message)
@@ -164,7 +164,7 @@ func AppendText(dst []byte, s string) []byte {
 	return value.AppendQuoted(dst, strings.ToValidUTF8(s, "\uFFFD"))
 }
 
-// Quote quotes a text of a request for a message, and cuts it so that the message stays short.
+// Quote quotes a string from a request for an error message, and truncates it so that the message stays short.
 func Quote(text string) string {
 	const maxBytes = 60
 	if len(text) > maxBytes {

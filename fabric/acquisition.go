@@ -26,38 +26,39 @@ func (ps *Promises) PrepareGrants(wallMs int64) (*Prepared, error) {
 	return ps.prepareGrants(wallMs, false, Outage{})
 }
 
+// prepareGrants is PrepareGrants that skips unreachable requesters. With inOrder it runs under the sequencer's lock and also sees the open group.
 func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*Prepared, error) {
 	p := ps.core.begin(wallMs, inOrder)
 	c := constraintCheck{ps.core, p}
-	if _, ok := p.schema.Collection(OwnersCollection); !ok || !joined(p.seen.members, p.seen.self) {
+	if _, ok := p.schema.Collection(OwnersCollection); !ok || !isJoined(p.seen.members, p.seen.self) {
 		return p, nil
 	}
 	taken, transfer := map[string]bool{}, escrowTransfer{constraintCheck: c}
 	for _, a := range c.promises.owners.openRequests() {
-		if a.at == p.seen.self && !c.promises.owners.isLive(a.key) {
+		if a.requester == p.seen.self && !c.promises.owners.isLive(a.key) {
 			if err := c.writeOwners(a.key, value.Null()); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if a.until <= wallMs || !joined(p.seen.members, a.at) {
+		if a.deadlineMs <= wallMs || !isJoined(p.seen.members, a.requester) {
 			if err := c.removeAbandoned(a, wallMs); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if slices.Contains(outage.Unreachable, a.at) {
+		if slices.Contains(outage.Unreachable, a.requester) {
 			continue // no location could get a resource back from an unreachable requester
 		}
 		if err := transfer.grantEscrow(&a); err != nil {
 			return nil, err
 		}
 		for _, name := range a.resources {
-			if taken[name] || c.promises.owners.isPinned(name, a.at) {
+			if taken[name] || c.promises.owners.isPinned(name, a.requester) {
 				continue
 			}
 			taken[name] = true
-			if err := c.grant(a.at, name); err != nil {
+			if err := c.grant(a.requester, name); err != nil {
 				return nil, err
 			}
 		}
@@ -109,7 +110,7 @@ const abandonedAfterMs = 30_000
 
 // removeAbandoned removes a request that is abandoned, or whose requester is closed. Only the anchor does so.
 func (c constraintCheck) removeAbandoned(a ownershipRequest, wallMs int64) error {
-	if c.p.seen.members.Anchor() != c.p.seen.self || a.until+abandonedAfterMs > wallMs && c.p.seen.members.StateOf(a.at) != member.Closed {
+	if c.p.seen.members.Anchor() != c.p.seen.self || a.deadlineMs+abandonedAfterMs > wallMs && c.p.seen.members.StateOf(a.requester) != member.Closed {
 		return nil
 	}
 	return c.writeOwners(a.key, value.Null())
@@ -162,7 +163,7 @@ func (a *Acquisition) Need(t *Prepared, until int64) (write bool) {
 		}
 	}
 	if write = a.addEscrow(t) || write; write {
-		a.until = until
+		a.deadlineMs = until
 	}
 	return write
 }
@@ -178,9 +179,9 @@ func (a *Acquisition) prepare(core *Core, wallMs int64, inOrder bool) (*Prepared
 		core.promises.owners.abandon(a.key)
 		return p, a.Conclude(core, p)
 	}
-	if a.at = p.seen.self; a.age == 0 {
-		a.age = uint64(p.seen.now.Next())
-		a.key = fmt.Sprintf("a:%d-%d-%x", a.at, a.age, core.random())
+	if a.requester = p.seen.self; a.createdAt == 0 {
+		a.createdAt = uint64(p.seen.now.Next())
+		a.key = fmt.Sprintf("a:%d-%d-%x", a.requester, a.createdAt, core.random())
 	}
 	core.promises.owners.markLive(a.key)
 	return p, (constraintCheck{core, p}).writeOwners(a.key, a.document())
@@ -218,7 +219,7 @@ func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
 		}
 		releasable, err := t.kind == uniqueValueRight, error(nil)
 		if document := a.documents[name]; document != "" {
-			releasable, err = c.absent(t.collection, document)
+			releasable, err = c.isAbsent(t.collection, document)
 		}
 		if err != nil || !releasable {
 			if err != nil {
@@ -238,13 +239,13 @@ func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
 	return c.writeOwners(a.key, value.Null())
 }
 
-// absent reports whether no document has the key.
-func (c constraintCheck) absent(coll *Collection, key string) (bool, error) {
+// isAbsent reports whether no document has the key.
+func (c constraintCheck) isAbsent(coll *Collection, key string) (bool, error) {
 	d, err := c.document(c.p, coll, key, false)
 	return err == nil && !d.stored, err
 }
 
-// requireResources is the prerequisite that this location owns every resource of the transaction.
+// requireResources returns a function that acquires the resources which the transaction lacks, or nil if this location owns them all.
 func (p *commitPipeline) requireResources(t *Prepared, c *commitOptions) acquireFunc {
 	if len(t.needs.missing) == 0 {
 		return nil
@@ -292,7 +293,7 @@ func (p *commitPipeline) awaitResources(ctx context.Context, a *Acquisition) err
 			}
 			timer.Reset(outagePollInterval)
 		case <-ctx.Done():
-			return homeUnreachable(core, missing, "did not answer in time").from(ctx.Err())
+			return homeUnreachableError(core, missing, "did not answer in time").from(ctx.Err())
 		}
 	}
 }
@@ -307,10 +308,10 @@ func (p *commitPipeline) failIfUnreachable(ctx context.Context, missing []needed
 	if cause == nil {
 		return nil
 	}
-	return homeUnreachable(p.core.Load(), blocking, "is unreachable").from(cause)
+	return homeUnreachableError(p.core.Load(), blocking, "is unreachable").from(cause)
 }
 
-func homeUnreachable(core *Core, missing []neededResource, why string) *Error {
+func homeUnreachableError(core *Core, missing []neededResource, why string) *Error {
 	var at []string
 	members := core.state.Load().members
 	for _, n := range missing {
@@ -400,10 +401,10 @@ func (ps *Promises) TakeWakeup() bool {
 func (o *ownershipTable) hasWork(members member.Table) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.space != nil && (len(o.requests)+len(o.reserved) > 0 || len(o.successors) < closedMembers(members))
+	return o.space != nil && (len(o.requests)+len(o.reserved) > 0 || len(o.successors) < countClosedMembers(members))
 }
 
-func closedMembers(members member.Table) (n int) {
+func countClosedMembers(members member.Table) (n int) {
 	for _, m := range members.Members() {
 		if m.State == member.Closed {
 			n++

@@ -26,18 +26,18 @@ import (
 // activation is the progress of activating one collection's pending promises. It is kept in memory and begins again after a
 // restart.
 type activation struct {
-	pending   map[string]uint64 // maps the name of each promise to the number of its declaration
-	declared  clock.Vector      // step 1 ends when this vector is stable: every member has applied it
-	converged clock.Vector      // step 2 ends when this vector is stable; nil during step 1
-	inspect   map[string]inspection
-	cursor    string // key of the last scanned document
-	broken    map[string]schema.Violations
-	done      bool  // the scan has ended
-	doneAt    int64 // Unix milliseconds
+	pending     map[string]uint64 // maps the name of each promise to the number of its declaration
+	declared    clock.Vector      // step 1 ends when this vector is stable: every member has applied it
+	converged   clock.Vector      // step 2 ends when this vector is stable; nil during step 1
+	inspections map[string]inspection
+	cursor      string // key of the last scanned document
+	violations  map[string]schema.Violations
+	done        bool  // the scan has ended
+	doneAt      int64 // Unix milliseconds
 }
 
 // inspection reports whether a document violates a promise.
-type inspection func(key string, doc value.Value) (breaks bool, err error)
+type inspection func(key string, doc value.Value) (violates bool, err error)
 
 const (
 	activationBatch  = 512 // documents that one step scans
@@ -55,7 +55,7 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 		return change, false, nil
 	}
 	for _, coll := range c.pub.schema.WithUpkeep() {
-		pending := pendingOf(coll)
+		pending := pendingPromises(coll)
 		if len(pending) == 0 || !ps.checks.canEvaluate(coll) || ps.owners.successor(coll.Promises.Owner) != c.pub.self {
 			delete(ps.activations, coll.Number)
 			continue
@@ -79,7 +79,8 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 	return nil, more, nil
 }
 
-func pendingOf(coll *Collection) map[string]uint64 {
+// pendingPromises returns the declaration number of each promise that is not active yet, by name.
+func pendingPromises(coll *Collection) map[string]uint64 {
 	pending := map[string]uint64{}
 	for _, name := range coll.Promises.Names() {
 		if !coll.Active(name) && !coll.DefinitionOnly() {
@@ -100,7 +101,7 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 	if !c.pub.stable.Dominates(a.converged) {
 		return false, nil
 	}
-	if buildsUniqueIndex(coll) {
+	if isBuildingUniqueIndex(coll) {
 		return false, nil // the inspection uses the index, and so does every write of a new value
 	}
 	if a.done {
@@ -110,10 +111,10 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 		a.done = false
 	}
 	if a.cursor == "" {
-		a.inspect, a.broken = c.promises.inspections(coll, a.pending, func(key string) (value.Value, bool, error) { return storedDocument(c, coll, key) }), map[string]schema.Violations{}
+		a.inspections, a.violations = c.promises.inspections(coll, a.pending, func(key string) (value.Value, bool, error) { return storedDocument(c, coll, key) }), map[string]schema.Violations{}
 	}
 	scanned := 0
-	err = a.each(c, coll, a.cursor, func(key string, doc value.Value) error {
+	err = a.scanDocuments(c, coll, a.cursor, func(key string, doc value.Value) error {
 		scanned++
 		a.cursor = key
 		return a.checkDocument(key, doc)
@@ -124,25 +125,25 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 	return err == nil && !a.done, err
 }
 
-// buildsUniqueIndex reports whether the index of a unique key is still being filled.
-func buildsUniqueIndex(coll *Collection) bool {
+// isBuildingUniqueIndex reports whether the index of a unique key is still being filled.
+func isBuildingUniqueIndex(coll *Collection) bool {
 	return slices.ContainsFunc(coll.Promises.Names(), coll.Building)
 }
 
 // checkDocument records which promises a document violates.
 func (a *activation) checkDocument(key string, doc value.Value) error {
-	for name, inspect := range a.inspect {
-		breaks, err := inspect(key, doc)
+	for name, inspect := range a.inspections {
+		violates, err := inspect(key, doc)
 		if err != nil {
 			return err
 		}
-		if breaks {
-			b := a.broken[name]
+		if violates {
+			b := a.violations[name]
 			b.Number = a.pending[name]
 			if b.Count++; len(b.Keys) < maxViolationKeys {
 				b.Keys = append(b.Keys, key)
 			}
-			a.broken[name] = b
+			a.violations[name] = b
 		}
 	}
 	return nil
@@ -150,13 +151,13 @@ func (a *activation) checkDocument(key string, doc value.Value) error {
 
 // anyRepaired reports whether a known violation has been repaired, so that another scan is worthwhile.
 func (a *activation) anyRepaired(c *Core, coll *Collection) (bool, error) {
-	for name, b := range a.broken {
+	for name, b := range a.violations {
 		for _, key := range b.Keys {
 			doc, exists, err := storedDocument(c, coll, key)
 			if err != nil || !exists {
 				return err == nil, err
 			}
-			if breaks, err := a.inspect[name](key, doc); err != nil || !breaks {
+			if violates, err := a.inspections[name](key, doc); err != nil || !violates {
 				return err == nil, err
 			}
 		}
@@ -164,29 +165,29 @@ func (a *activation) anyRepaired(c *Core, coll *Collection) (bool, error) {
 	return false, nil
 }
 
-// each visits the documents after a key, including expired ones, which another location may still show.
-func (a *activation) each(c *Core, coll *Collection, after string, visit func(key string, doc value.Value) error, more func() bool) error {
-	if len(a.inspect) == 0 {
+// scanDocuments visits the documents after a key, including expired ones, which another location may still show.
+func (a *activation) scanDocuments(c *Core, coll *Collection, after string, visit func(key string, doc value.Value) error, more func() bool) error {
+	if len(a.inspections) == 0 {
 		return nil
 	}
-	var failed error
+	var visitErr error
 	v := &View{core: c, reader: c.db, state: c.state.Load()}
 	err := v.each(coll, after, false, func(d Document) bool {
 		doc, err := d.Value()
 		if err == nil {
 			err = visit(d.Key, doc)
 		}
-		failed = err
+		visitErr = err
 		return err == nil && more()
 	})
-	return errors.Join(err, failed)
+	return errors.Join(err, visitErr)
 }
 
-// outcome returns the state of the collection's promises as the schema document stores it.
-func (a *activation) outcome(coll *Collection) string {
-	next := schema.Activation{Active: map[string]uint64{}, Since: map[string]int64{}, Broken: a.broken}
+// encodeOutcome returns the state of the collection's promises as the schema document stores it.
+func (a *activation) encodeOutcome(coll *Collection) string {
+	next := schema.Activation{Active: map[string]uint64{}, Since: map[string]int64{}, Broken: a.violations}
 	for _, name := range coll.Promises.Names() {
-		if _, broken := a.broken[name]; !broken {
+		if _, broken := a.violations[name]; !broken {
 			next.Active[name] = coll.Promises.Numbers[name]
 			next.Since[name] = a.doneAt
 			if coll.Active(name) {
@@ -199,19 +200,19 @@ func (a *activation) outcome(coll *Collection) string {
 
 // isRecorded reports whether the schema document already has the outcome.
 func (a *activation) isRecorded(coll *Collection) bool {
-	return a.outcome(coll) == coll.Extra[schema.ExtraActive]
+	return a.encodeOutcome(coll) == coll.Extra[schema.ExtraActive]
 }
 
 // recordActivation returns the schema change that stores the outcome, unless the declaration has changed since.
 func recordActivation(coll *Collection, a *activation) SchemaChange {
-	text, pending := a.outcome(coll), a.pending
+	text, pending := a.encodeOutcome(coll), a.pending
 	return func(s *schema.Schema) ([]Write, error) {
 		current, ok := s.Identified(coll.Identity())
-		if !ok || !maps.Equal(pendingOf(current), pending) {
+		if !ok || !maps.Equal(pendingPromises(current), pending) {
 			return nil, nil
 		}
 		extra := value.Object(value.Member{Name: schema.ExtraActive, Value: value.String(text)})
-		// home names the collection of schema documents.
+		// The function home returns the name of the collection that holds schema documents.
 		return []Write{NewWrite(Update, home(current.Local), current.Key(), value.Object(value.Member{Name: "extra", Value: extra}))}, nil
 	}
 }
@@ -231,23 +232,23 @@ func activateRound(ctx context.Context, f *Fabric) (more bool) {
 }
 
 const (
-	activationWait         = 3 * time.Second // how long a declaration waits for other locations, after its own work
+	activationTimeout      = 3 * time.Second // how long a declaration waits for other locations, after its own work
 	activationPollInterval = 5 * time.Millisecond
 )
 
 // AwaitActive waits until each promise of a collection is active or known to be violated, and its new counters are usable.
-// After activationWait without progress it returns, and activation continues in the background.
+// After activationTimeout without progress it returns, and activation continues in the background.
 func (ps *Promises) AwaitActive(ctx context.Context, collection string) {
 	f := ps.fabric
 	defer deadline.Suspend(ctx)()
-	until := f.cfg.Env.Clock.Monotonic() + activationWait
+	until := f.cfg.Env.Clock.Monotonic() + activationTimeout
 	for {
 		coll, ok := f.Collection(collection)
 		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }) {
 			return
 		}
-		if ctx.Err() == nil && (buildsUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) {
-			until = f.cfg.Env.Clock.Monotonic() + activationWait
+		if ctx.Err() == nil && (isBuildingUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) {
+			until = f.cfg.Env.Clock.Monotonic() + activationTimeout
 			continue
 		}
 		if f.cfg.Env.Clock.Monotonic() >= until || env.Sleep(ctx, f.cfg.Env.Clock, activationPollInterval) != nil {

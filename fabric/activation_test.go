@@ -17,7 +17,7 @@ func (r *replica) declare(collection, strong, invariants string) error {
 		r.t.Fatal(err)
 	}
 	d.By, d.Number = r.self, r.random.Uint64()>>12|1
-	if err := fabric.NameFields(&d, compileCheck); err != nil {
+	if err := fabric.RecordCheckFields(&d, compileCheck); err != nil {
 		r.t.Fatal(err)
 	}
 	return r.schema(fabric.SetProperties(collection, fabric.Properties{Declaration: &d}))

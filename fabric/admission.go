@@ -10,38 +10,38 @@ import (
 // Admission decides when a commit may enter the queue. The request path refuses new writes of clients while the queue is full (Check),
 // before they cost any work. A commit that has begun waits for room instead, so background runners slow down and lose nothing.
 type Admission struct {
-	room      semaphore // a permit for each queued request
-	bulkLane  semaphore // admits one bulk commit at a time while the fabric is contended
-	throttled semaphore // a permit for each commit that waits for the throttle
-	throttle  priority.Throttle
+	queueSlots semaphore // a permit for each queued request
+	bulkLane   semaphore // admits one bulk commit at a time while the fabric is contended
+	throttled  semaphore // a permit for each commit that waits for the throttle
+	throttle   priority.Throttle
 }
 
 func newAdmission(queueLimit int) *Admission {
-	return &Admission{room: make(semaphore, queueLimit), bulkLane: make(semaphore, 1), throttled: make(semaphore, queueLimit)}
+	return &Admission{queueSlots: make(semaphore, queueLimit), bulkLane: make(semaphore, 1), throttled: make(semaphore, queueLimit)}
 }
 
-// bulkPuts is the minimum number of written keys for which a chunk of a bulk request counts as bulk work, which yields to other commits.
-const bulkPuts = 256
+// minBulkPuts is the minimum number of written keys for which a chunk of a bulk request counts as bulk work, which yields to other commits.
+const minBulkPuts = 256
 
 // Check fails with Overloaded while the commit queue is full.
 func (a *Admission) Check() error {
-	if len(a.room) == cap(a.room) {
-		return a.queueFull()
+	if len(a.queueSlots) == cap(a.queueSlots) {
+		return a.queueFullError()
 	}
 	return nil
 }
 
-func (a *Admission) queueFull() error {
-	return failure(Overloaded, "%d transactions are waiting to be committed: try again in a moment", cap(a.room))
+func (a *Admission) queueFullError() error {
+	return failure(Overloaded, "%d transactions are waiting to be committed: try again in a moment", cap(a.queueSlots))
 }
 
 // admit takes a slot in the queue, and with inLane also the bulk lane. After an error the caller holds neither.
 func (a *Admission) admit(ctx context.Context, inLane bool) error {
-	if !a.room.acquire(ctx) {
-		return a.queueFull()
+	if !a.queueSlots.acquire(ctx) {
+		return a.queueFullError()
 	}
 	if inLane && !a.bulkLane.acquire(ctx) {
-		a.room.release()
+		a.queueSlots.release()
 		return failure(Overloaded, "other bulk requests are waiting to be committed: try again in a moment")
 	}
 	return nil

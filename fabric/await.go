@@ -8,13 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// RecallResult is the result of comparing a session's vector with a location's state.
+// RecallResult says which of the writes that a session has seen still exist at a location, and which were lost.
 type RecallResult struct {
 	// Seen is the part of the vector that still exists, for the next token of the session.
 	Seen clock.Vector
-	// Lost names the locations of which the session has seen entries that an eviction or a restore has discarded.
+	// Lost names the locations whose entries the session has seen, but an eviction or a restore has discarded.
 	Lost []string
-	// missing is a row that this location has not applied and may still receive, or zero.
+	// missing is a row of the vector (an origin and a time) that this location has not applied and may still receive, or zero.
 	missing clock.Row
 }
 
@@ -45,7 +45,7 @@ func (c *Core) Recall(v clock.Vector) RecallResult {
 		case row.Time < durable.members.Created().Time:
 		case known && row.Time < m.Incarnation, !known && row.Time <= watermark:
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))
-		case m.State == member.Closed && !mayBeLost(durable.members, row, watermark):
+		case m.State == member.Closed && !canReportLoss(durable.members, row, watermark):
 			out.Seen, out.missing = append(out.Seen, row), row
 		case m.State == member.Closed:
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))
@@ -91,7 +91,7 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, erro
 	for {
 		wake := f.pipeline.changed.wait()
 		core := f.Core()
-		if !inTransit(r.missing, core) {
+		if !isInTransit(r.missing, core) {
 			r = core.Recall(v)
 		}
 		if r.missing.Origin == 0 {
@@ -116,9 +116,9 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, erro
 	}
 }
 
-// inTransit reports whether Recall would certainly find a row missing. Every group commit wakes all waiting sessions, and this saves them the
+// isInTransit reports whether Recall would certainly find a row missing. Every group commit wakes all waiting sessions, and this saves them the
 // comparison of whole vectors.
-func inTransit(row clock.Row, c *Core) bool {
+func isInTransit(row clock.Row, c *Core) bool {
 	if row.Time <= c.state.Load().watermark {
 		return false
 	}

@@ -64,14 +64,14 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 			return s.join()
 		}
 		for {
-			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), perItem: perItem}
+			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem}
 			s.base.spans = spans
 			if err := s.prepare(); err != nil {
 				return nil, err
 			}
-			if overtaken, err := s.retryCommittedFirst(); err != nil {
+			if retryWon, err := s.retryCommittedFirst(); err != nil {
 				return nil, err
-			} else if !overtaken {
+			} else if !retryWon {
 				return s.join()
 			}
 		}
@@ -90,34 +90,34 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 
 // sharedCommit is a chunk in preparation.
 type sharedCommit struct {
-	core     *Core
-	chunk    *Chunk
-	base     Prepared // the state that all writes are prepared against
-	current  Prepared // the write in preparation; its slices are reused
-	all      Prepared // all parts combined
-	parts    []part
-	outcomes []Outcome
-	tried    int                 // as in ChunkReceipt
-	size     int                 // bytes that count against maxSharedBytes
-	remote   bool                // as in ChunkReceipt
-	changed  map[uint64]struct{} // hashes of the keys that earlier writes change, deferred ones included
-	frees    bool                // an earlier write is deferred or changes a stored document, so it may free a unique value or a reference
+	core          *Core
+	chunk         *Chunk
+	base          Prepared // the state that all writes are prepared against
+	current       Prepared // the write in preparation; its slices are reused
+	all           Prepared // all parts combined
+	parts         []part
+	outcomes      []Outcome
+	tried         int                 // as in ChunkReceipt
+	size          int                 // bytes that count against maxSharedBytes
+	remote        bool                // as in ChunkReceipt
+	changed       map[uint64]struct{} // hashes of the keys that earlier writes change, deferred ones included
+	mayFreeValues bool                // an earlier write is deferred or changes a stored document, so it may free a unique value or a reference
 
 	// The remaining fields serve idempotency; see bulkrecords.go.
-	perItem     bool   // each write gets a record of its own
-	recordHash  []byte // names the next record of the chunk
-	text        []byte // scratch buffer for requestHash
-	skipsLookup bool   // no record of a single write existed, so none was looked up
+	recordPerItem bool   // each write gets a record of its own
+	recordHash    []byte // names the next record of the chunk
+	text          []byte // scratch buffer for requestHash
+	skipsLookup   bool   // no record of a single write existed, so none was looked up
 }
 
 // part is one write that changes something.
 type part struct {
-	write      int // index in the chunk
-	result     pendingResult
-	request    uint64 // the write's requestHash; set only if the chunk has an idempotency key
-	aliveUntil int64  // Unix milliseconds at which something that it read expires; 0 for never
-	end        extent // the extent of sharedCommit.all after this part was added
-	stale      bool
+	write       int // index in the chunk
+	result      pendingResult
+	requestHash uint64 // the write's requestHash; set only if the chunk has an idempotency key
+	aliveUntil  int64  // Unix milliseconds at which something that it read expires; 0 for never
+	end         extent // the extent of sharedCommit.all after this part was added
+	stale       bool   // something that it read has changed or expired, so the write is deferred
 }
 
 // extent holds the lengths of the slices of a Prepared.
@@ -148,6 +148,7 @@ func (p *Prepared) reserveFor(sample *Prepared, n int) {
 	p.Body = slices.Grow(p.Body, min(n*(e.body+e.body/4+64), maxSharedBytes/2))
 }
 
+// prepare prepares the writes of the chunk in order, until the commit is full.
 func (s *sharedCommit) prepare() error {
 	writes := s.chunk.Writes
 	s.outcomes, s.all = make([]Outcome, len(writes)), s.base
@@ -187,9 +188,9 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 	}
 	s.remote = s.remote || p.Lacks()
 	switch {
-	case p.Lacks() || isTransient(code) || s.readsChanged(p) || s.frees && dependsOnOthers(code) || err == nil && hasStrongReads(p, &t):
-		s.frees = true
-		s.noteChanges(p)
+	case p.Lacks() || isTransient(code) || s.readsChangedKey(p) || s.mayFreeValues && dependsOnOthers(code) || err == nil && hasStrongReads(p, &t):
+		s.mayFreeValues = true
+		s.recordChangedKeys(p)
 		if key := t.Writes[0].Key; key != "" {
 			s.changed[guard(s.core.keys.Document(nil, coll.Number, key))] = struct{}{}
 		}
@@ -204,7 +205,7 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 		_, err := s.replayItem(p, i)
 		return err
 	default:
-		s.noteChanges(p)
+		s.recordChangedKeys(p)
 		s.add(p, i)
 	}
 	return nil
@@ -232,11 +233,12 @@ func (s *sharedCommit) reset() *Prepared {
 	return p
 }
 
-func (s *sharedCommit) readsChanged(p *Prepared) bool {
+// readsChangedKey reports whether a write has read a key that an earlier write of the chunk changes.
+func (s *sharedCommit) readsChangedKey(p *Prepared) bool {
 	return slices.ContainsFunc(p.Reads, func(hash uint64) bool { _, ok := s.changed[hash]; return ok })
 }
 
-func (s *sharedCommit) noteChanges(p *Prepared) {
+func (s *sharedCommit) recordChangedKeys(p *Prepared) {
 	for _, list := range [...][]sequencer.Put{p.Puts, p.Deletes} {
 		for i := range list {
 			if list[i].Guard != 0 {
@@ -256,10 +258,10 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 	all.ExpiredSince = max(all.ExpiredSince, p.ExpiredSince)
 	all.linked, all.events, all.needs.spendsEscrow = all.linked || p.linked, all.events || p.events, all.needs.spendsEscrow || p.needs.spendsEscrow
 	s.size += len(p.Body) + len(p.Local) + len(d.old) + len(d.text)
-	s.frees = s.frees || d.old != nil
+	s.mayFreeValues = s.mayFreeValues || d.old != nil
 	next := part{write: i, result: p.results[0], aliveUntil: p.AliveUntil, end: extentOf(all)}
 	if s.chunk.Idempotency != "" {
-		next.request = s.requestHash(i)
+		next.requestHash = s.requestHash(i)
 	}
 	s.parts = append(s.parts, next)
 }

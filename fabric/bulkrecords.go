@@ -21,7 +21,7 @@ import (
 // A write that is committed alone has a record of its own under ItemKey. Every write gets such a record while any member of the
 // fabric runs a version that cannot read chunk records.
 
-const chunkResultPrefix = 2 + 8
+const chunkResultPrefixBytes = 2 + 8
 
 // ItemKey is the idempotency key of one item of a bulk request, empty when the request has none.
 func ItemKey(request string, position int) string {
@@ -45,8 +45,9 @@ func (f *Fabric) ReplayChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	return ChunkReceipt{Outcomes: s.outcomes, Vector: f.Seen()}, err
 }
 
-// replayFromChunk answers a transaction under an ItemKey from the records of its chunk. Another attempt of the request may commit the
-// item with others at any time before the transaction is sequenced, so the transaction also depends on the absence of the next record.
+// replayFromChunk replays a transaction whose idempotency key is an ItemKey from the records of its chunk. Another attempt of
+// the request may commit the item with others at any time before the transaction is sequenced, so the transaction also depends
+// on the absence of the next record.
 func replayFromChunk(c *Core, p *Prepared, t *Transaction) (done bool, err error) {
 	at := strings.LastIndexByte(t.Idempotency, '#')
 	if at <= 0 || len(t.Writes) != 1 || t.interactive {
@@ -70,7 +71,8 @@ func replayFromChunk(c *Core, p *Prepared, t *Transaction) (done bool, err error
 	return true, nil
 }
 
-// replayChunk answers the writes that the records of the chunk list, and finds the name of the next record.
+// replayChunk fills in the outcomes of the writes that the chunk's records list, and sets recordHash to the first record that
+// does not exist or has expired.
 func (s *sharedCommit) replayChunk() error {
 	if s.chunk.Idempotency == "" {
 		return nil
@@ -84,15 +86,15 @@ func (s *sharedCommit) replayChunk() error {
 			return err
 		}
 		for _, result := range receipt.Results {
-			if len(result.OldRev) < chunkResultPrefix {
+			if len(result.OldRev) < chunkResultPrefixBytes {
 				return corrupt(s.core.keys.Idempotency(s.recordHash), nil)
 			}
-			prefix := []byte(result.OldRev[:chunkResultPrefix])
+			prefix := []byte(result.OldRev[:chunkResultPrefixBytes])
 			i, inChunk := slices.BinarySearch(s.chunk.Positions, chunk*ChunkItems+int(binary.BigEndian.Uint16(prefix)))
 			if !inChunk {
 				continue
 			}
-			if result.OldRev = result.OldRev[chunkResultPrefix:]; s.chunk.Writes[i].Op == Remove {
+			if result.OldRev = result.OldRev[chunkResultPrefixBytes:]; s.chunk.Writes[i].Op == Remove {
 				result.Rev = result.OldRev
 			}
 			s.all.lasting, s.outcomes[i] = true, Outcome{Decided: true, Result: result, Replayed: receipt.Stamp}
@@ -111,15 +113,15 @@ func (s *sharedCommit) requestHash(i int) uint64 {
 
 // nextRecord reads the record that recordHash names.
 func (s *sharedCommit) nextRecord() (receipt Receipt, found bool, err error) {
-	ykey := s.core.keys.Idempotency(s.recordHash)
-	data, err := s.core.get(&s.base, ykey)
+	recordKey := s.core.keys.Idempotency(s.recordHash)
+	data, err := s.core.get(&s.base, recordKey)
 	if err != nil || data == nil {
 		return receipt, false, err
 	}
 	r := codec.NewReader("idempotency record", data)
 	receipt, until := readResults(&r, r.Stamp())
 	if err := r.Err(); err != nil {
-		return receipt, false, corrupt(ykey, err)
+		return receipt, false, corrupt(recordKey, err)
 	}
 	return receipt, until > s.base.wallMs, nil
 }
@@ -134,13 +136,13 @@ func (s *sharedCommit) retryCommittedFirst() (bool, error) {
 	return found, err
 }
 
-// replayItem answers a write from a record of its own. The lookup costs as much as the write, so it is skipped while the fabric
-// has no record of a single write.
+// replayItem fills in the outcome of a write from its own idempotency record, if it has one. The lookup costs as much as the
+// write, so it is skipped while the fabric has no record of a single write.
 func (s *sharedCommit) replayItem(p *Prepared, i int) (done bool, err error) {
 	if s.chunk.Idempotency == "" {
 		return false, nil
 	}
-	if !s.perItem && s.core.singlesUntil.Load() <= s.base.wallMs {
+	if !s.recordPerItem && s.core.singlesUntil.Load() <= s.base.wallMs {
 		s.skipsLookup = true
 		return false, nil
 	}
@@ -164,22 +166,22 @@ func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
 	}
 	p.Reads, p.assumesNoSingles = append(p.Reads, guard(s.core.keys.Idempotency(s.recordHash))), s.skipsLookup
 	var results []byte
-	var prefix [chunkResultPrefix]byte
+	var prefix [chunkResultPrefixBytes]byte
 	count := 0
 	for i := range s.parts {
 		part := &s.parts[i]
 		position := s.chunk.Positions[part.write]
 		switch {
 		case part.stale:
-		case s.perItem:
+		case s.recordPerItem:
 			p.remembersSingle = true
-			storeRecord(s.core, p, idempotencyHash(ItemKey(s.chunk.Idempotency, position)), 1, appendResult(nil, &part.result, nil), part.request)
+			storeRecord(s.core, p, idempotencyHash(ItemKey(s.chunk.Idempotency, position)), 1, appendResult(nil, &part.result, nil), part.requestHash)
 		default:
 			if results == nil {
 				results = make([]byte, 0, len(s.parts)*(len(part.result.doc.key)+24))
 			}
 			binary.BigEndian.PutUint16(prefix[:], uint16(position%ChunkItems))
-			binary.BigEndian.PutUint64(prefix[2:], part.request)
+			binary.BigEndian.PutUint64(prefix[2:], part.requestHash)
 			results = appendResult(results, &part.result, prefix[:])
 			count++
 		}

@@ -41,7 +41,7 @@ func (p *checkCache) get(text string) (*Predicate, error) {
 	return entry.predicate, entry.err
 }
 
-// canEvaluate reports whether this program can compile all checks of a collection, and no concurrent declaration has given one
+// canEvaluate reports whether this binary can compile all checks of a collection, and no concurrent declaration has given one
 // of their fields a merge rule.
 func (p *checkCache) canEvaluate(coll *Collection) bool {
 	return !slices.ContainsFunc(coll.Promises.Check, func(text string) bool {
@@ -85,8 +85,8 @@ func (p *checkCache) violation(text string, doc value.Value) (string, error) {
 	return "", nil
 }
 
-// inspections returns an inspection for each of the promises (declared constraints) that a document can violate, by name. stored
-// reads the current state of a document.
+// inspections returns, by name, a function for each of the promises (declared constraints) that tests whether a document
+// violates it. stored reads the current state of a document.
 func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, stored func(key string) (value.Value, bool, error)) map[string]inspection {
 	out := map[string]inspection{}
 	for _, text := range coll.Promises.Check {

@@ -12,13 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// inOrderAfter is how many conflicts a transaction may lose before it is prepared under the sequencer's lock, where it cannot
+// maxOptimisticConflicts is how many conflicts a transaction may lose before it is prepared under the sequencer's lock, where it cannot
 // conflict.
-const inOrderAfter = 2
+const maxOptimisticConflicts = 2
 
-// ceilingAttempts bounds how often a commit waits for the clock's ceiling to be raised. The ceiling is a time on disk that no stamp
+// maxCeilingAttempts bounds how often a commit waits for the clock's ceiling to be raised. The ceiling is a time on disk that no stamp
 // may exceed, so that stamps do not go backwards after a restart.
-const ceilingAttempts = 4
+const maxCeilingAttempts = 4
 
 // commitOptions specifies how a transaction is committed, and tracks its waits across attempts.
 type commitOptions struct {
@@ -61,7 +61,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			return Receipt{}, p.durableError(ctx, core, err)
 		}
 		if t.Empty() && !t.Lacks() {
-			return p.unchanged(ctx, core, t)
+			return p.emptyReceipt(ctx, core, t)
 		}
 		if acquire := p.nextPrerequisite(t, &c); acquire != nil {
 			if err := waitWithoutTurn(ctx, c.turn, acquire); err != nil {
@@ -78,23 +78,23 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 		}
 		if conflicts == 0 {
-			if err := p.precede(ctx); err != nil {
+			if err := p.commitDependencies(ctx); err != nil {
 				return Receipt{}, err
 			}
 		}
-		r := &request{prepared: t, reply: make(chan ack, 1), early: c.async && t.allowsAsync(), lock: c.lock, bulk: c.divisible && len(t.Puts) >= bulkPuts}
-		if c.divisible || conflicts >= inOrderAfter && !t.needs.readsIndex {
+		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock, bulk: c.divisible && len(t.Puts) >= minBulkPuts}
+		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex {
 			r.prepare = prepare
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
 		// The sequencer has raised the ceiling. The request is resubmitted as it is: preparing a large one again could take so long
 		// that the clock passes the new ceiling too.
-		for n := 0; errors.Is(err, clock.ErrCeiling) && n < ceilingAttempts; n++ {
+		for n := 0; errors.Is(err, clock.ErrCeiling) && n < maxCeilingAttempts; n++ {
 			stamp, err = p.submit(ctx, r, c.turn)
 		}
 		switch {
 		case err == nil && r.prepared.Empty():
-			return p.unchanged(ctx, core, r.prepared)
+			return p.emptyReceipt(ctx, core, r.prepared)
 		case err == nil:
 			if c.acquisition != nil {
 				c.acquisition.Withdraw = !r.prepared.Quiet
@@ -134,10 +134,10 @@ func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn)
 	length, open := p.queue.put(r)
 	if !open {
 		p.arbiter.Answered(1)
-		p.admission.room.release()
+		p.admission.queueSlots.release()
 		return clock.Stamp{}, p.gate.check()
 	}
-	p.delay.queued(length)
+	p.delay.onQueued(length)
 	select {
 	case a := <-r.reply:
 		return a.stamp, a.err
@@ -146,8 +146,8 @@ func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn)
 	}
 }
 
-// exclusive runs work in a group commit of its own and waits until the group is durable. Work takes stamps, so it needs a trusted
-// clock. With nil work it only waits.
+// exclusive runs work in a group commit of its own and waits until the group is durable. Because work takes stamps, it runs
+// only if the wall clock is trusted. With nil work, exclusive only waits.
 func (p *commitPipeline) exclusive(ctx context.Context, work func(core *Core, wall int64) error) error {
 	for attempt := 0; ; attempt++ {
 		if err := p.gate.failure(); err != nil {
@@ -157,7 +157,7 @@ func (p *commitPipeline) exclusive(ctx context.Context, work func(core *Core, wa
 		err := p.group(func(core *Core, wall int64) []ack {
 			var err error
 			if work != nil {
-				if err = p.distrust; err == nil {
+				if err = p.clockErr; err == nil {
 					err = work(core, wall)
 				}
 			}
@@ -171,7 +171,7 @@ func (p *commitPipeline) exclusive(ctx context.Context, work func(core *Core, wa
 		}
 		select {
 		case a := <-r.reply:
-			if errors.Is(a.err, clock.ErrCeiling) && attempt < ceilingAttempts {
+			if errors.Is(a.err, clock.ErrCeiling) && attempt < maxCeilingAttempts {
 				continue
 			}
 			return p.latch(a.err)
@@ -198,8 +198,8 @@ func (p *commitPipeline) durableError(ctx context.Context, core *Core, err error
 	return err
 }
 
-// unchanged returns the receipt of a transaction that writes nothing, once what it has read is durable.
-func (p *commitPipeline) unchanged(ctx context.Context, core *Core, t *Prepared) (Receipt, error) {
+// emptyReceipt returns the receipt of a transaction that writes nothing, once what it has read is durable.
+func (p *commitPipeline) emptyReceipt(ctx context.Context, core *Core, t *Prepared) (Receipt, error) {
 	if err := p.waitDurable(ctx, core.applying.Load()); err != nil {
 		return Receipt{}, err
 	}

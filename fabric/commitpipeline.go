@@ -23,7 +23,7 @@ import (
 //   - Durability: a caller gets its answer when the group of its transaction is on disk. Exceptions are early
 //     acknowledgements, which the transaction must ask for, and ErrStale, which promises nothing.
 //   - Answers: each request that enters the queue gets exactly one, also when the store fails or the pipeline closes.
-//   - Bounds: at most cfg.QueueLimit requests queue, and at most groupsInFlight groups are between sequencing and disk.
+//   - Bounds: at most cfg.QueueLimit requests queue, and at most maxGroupsInFlight groups are between sequencing and disk.
 //   - Priority: remote entries, background maintenance and bulk work yield to other commits, and do not starve (package priority).
 //   - Failure: the first failed write or sync stops all writes permanently. Requests that still wait get the reason.
 //
@@ -32,37 +32,37 @@ import (
 //   - Work on the sequencing side (group, exclusive, betweenGroups) must not start other such work, which would deadlock.
 type commitPipeline struct {
 	cfg Config
-	// precede runs before a transaction first enters the queue. It commits the entries of the system fabric on which the
+	// commitDependencies runs before a transaction first enters the queue. It commits the entries of the system fabric on which the
 	// transaction depends.
-	precede func(context.Context) error
+	commitDependencies func(context.Context) error
 	// follower is set if another machine of the location runs the fabric. This machine then only reads, and opens no groups.
 	follower *follower
 
 	core       atomic.Pointer[Core]
-	sequencing sequencingLock // held while a group is open; guards the core's sequencing side, closed and distrust
+	sequencing sequencingLock // held while a group is open; guards the core's sequencing side, closed and clockErr
 	closed     bool           // no further group is opened
-	distrust   error          // why the wall clock must not stamp the open group; nil if it may
+	clockErr   error          // why the wall clock is not trusted to stamp the open group; nil if it is trusted
 
 	queue      requestQueue
 	admission  *Admission
 	arbiter    *priority.Arbiter
 	delay      groupCommitDelay
-	locks      lockqueue.Queue // orders the transactions that are retried after a conflict
-	slots      chan struct{}   // holds one element for each group between begin and durable
-	groups     chan inFlight   // sealed, in order
-	changed    signal          // fires when a group becomes durable, and when the store fails
+	locks      lockqueue.Queue    // orders the transactions that are retried after a conflict
+	slots      chan struct{}      // holds one element for each group between begin and durable
+	groups     chan inFlightGroup // sealed, in order
+	changed    signal             // fires when a group becomes durable, and when the store fails
 	gate       gate
 	lastActive atomic.Int64  // monotonic ms of the last group with log entries
 	resumed    chan struct{} // signals activity after an idle period; capacity 1
 	arrivals   arrivals
-	outages    atomic.Pointer[Outage] // as replication has last reported it
+	outages    atomic.Pointer[Outage] // the unreachable locations, as replication last reported them
 
 	withdrawals          sync.WaitGroup // goroutines that withdraw ownership requests
-	sequenced, persisted chan struct{}  // closed when the goroutine of this name has ended
+	sequenced, persisted chan struct{}  // closed when the goroutines sequence and persist, respectively, have exited
 }
 
-// inFlight is a group on its way to disk and the requests that wait for it.
-type inFlight struct {
+// inFlightGroup is a group on its way to disk and the requests that wait for it.
+type inFlightGroup struct {
 	core   *Core
 	group  *Group // nil when there is nothing to write
 	acks   []ack
@@ -79,27 +79,27 @@ type ack struct {
 // request is one prepared transaction in the queue.
 type request struct {
 	prepared *Prepared
-	prepare  prepareFunc     // not nil: prepare it again on the sequencing side when it is stale
+	prepare  prepareFunc     // if set, the sequencing side prepares a stale transaction again
 	reply    chan ack        // has room for the one answer
-	early    bool            // acknowledge when sequenced, before durable
+	ackEarly bool            // acknowledge when sequenced, before durable
 	bulk     bool            // a large chunk of a bulk request
-	lock     *lockqueue.Lock // ends when the transaction is visible; nil for none
+	lock     *lockqueue.Lock // released when the transaction is visible; nil for none
 }
 
 // prepareFunc prepares a transaction against the visible state. With inOrder it runs on the sequencing side and also sees the
 // open group.
 type prepareFunc func(core *Core, wallMs int64, inOrder bool) (*Prepared, error)
 
-// groupsInFlight is how many groups may be between sequencing and disk: one that syncs and one that gathers.
-const groupsInFlight = 2
+// maxGroupsInFlight is how many groups may be between sequencing and disk: one that syncs and one that gathers.
+const maxGroupsInFlight = 2
 
 // newPipeline makes a pipeline. The caller starts sequence and persist, which end with close.
-func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *commitPipeline {
-	slots := groupsInFlight
+func newPipeline(cfg Config, core *Core, commitDependencies func(context.Context) error) *commitPipeline {
+	slots := maxGroupsInFlight
 	if cfg.ApplyWaits {
 		slots = 1 // a second group would hold the sequencing lock until it is durable, and delay the answers of the first
 	}
-	p := &commitPipeline{cfg: cfg, precede: precede, slots: make(chan struct{}, slots), groups: make(chan inFlight, groupsInFlight),
+	p := &commitPipeline{cfg: cfg, commitDependencies: commitDependencies, slots: make(chan struct{}, slots), groups: make(chan inFlightGroup, maxGroupsInFlight),
 		resumed: make(chan struct{}, 1), sequenced: make(chan struct{}), persisted: make(chan struct{})}
 	p.admission, p.arbiter = newAdmission(cfg.QueueLimit), priority.NewArbiter()
 	p.core.Store(core)
@@ -190,8 +190,8 @@ func (q *requestQueue) len() int {
 	return len(q.list)
 }
 
-// drained reports whether the queue is open and empty.
-func (q *requestQueue) drained() bool {
+// isDrained reports whether the queue is open and empty.
+func (q *requestQueue) isDrained() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.list) == 0 && !q.closed
@@ -211,14 +211,14 @@ func (p *commitPipeline) sequence() {
 	var spare []*request
 	for open := true; open; {
 		<-p.queue.wake
-		if p.queue.drained() {
+		if p.queue.isDrained() {
 			continue // the previous group took the request that sent this signal
 		}
 		p.delay.wait(&p.queue, p.cfg.Env.Clock.Monotonic)
 		err := p.group(func(core *Core, wall int64) []ack {
 			var list []*request
 			list, open = p.queue.take(spare)
-			acks := p.order(core, wall, list)
+			acks := p.sequenceRequests(core, wall, list)
 			clear(list) // or the buffer would keep the transactions of its largest group in memory
 			spare = list
 			return acks
@@ -259,14 +259,14 @@ func (p *commitPipeline) betweenGroups(work func(core *Core)) {
 // checkClock asks whether the wall clock can be trusted, and returns the time for the sequencing side. A distrusted clock is
 // capped at the hybrid clock, so that it cannot make anything expire or be trimmed.
 func (p *commitPipeline) checkClock(core *Core) int64 {
-	p.distrust = nil
+	p.clockErr = nil
 	if p.cfg.Trust != nil {
 		if refusal := p.cfg.Trust(); refusal != "" {
-			p.distrust = failure(ReadOnly, "%s", refusal)
+			p.clockErr = failure(ReadOnly, "%s", refusal)
 		}
 	}
-	core.Trust(p.distrust == nil)
-	if p.distrust != nil {
+	core.Trust(p.clockErr == nil)
+	if p.clockErr != nil {
 		return min(p.wall(), core.seq.Clock().Now().Millis())
 	}
 	return p.wall()
@@ -277,15 +277,15 @@ func (p *commitPipeline) admitWrites() error {
 	if err := p.gate.admits(); err != nil {
 		return err
 	}
-	return p.distrust
+	return p.clockErr
 }
 
-// order sequences requests in the open group.
-func (p *commitPipeline) order(core *Core, wall int64, list []*request) []ack {
+// sequenceRequests sequences requests in the open group.
+func (p *commitPipeline) sequenceRequests(core *Core, wall int64, list []*request) []ack {
 	acks := make([]ack, len(list))
 	interactive := false
 	for i, r := range list {
-		p.admission.room.release()
+		p.admission.queueSlots.release()
 		interactive = interactive || !r.bulk
 		if err := p.admitWrites(); err != nil {
 			acks[i] = ack{r, clock.Stamp{}, err}
@@ -293,7 +293,7 @@ func (p *commitPipeline) order(core *Core, wall int64, list []*request) []ack {
 		}
 		stamp, err := core.Sequence(r.prepared, wall)
 		if errors.Is(err, sequencer.ErrStale) && r.prepare != nil {
-			stamp, err = r.inOrder(core, wall)
+			stamp, err = r.prepareAndSequence(core, wall)
 		}
 		if errors.Is(err, clock.ErrCeiling) {
 			core.Renew()
@@ -304,9 +304,9 @@ func (p *commitPipeline) order(core *Core, wall int64, list []*request) []ack {
 	return acks
 }
 
-// inOrder prepares a request against everything sequenced so far and sequences it, so it cannot conflict. It blocks all other
+// prepareAndSequence prepares a request against everything sequenced so far and sequences it, so it cannot conflict. It blocks all other
 // transactions, and is therefore reserved for requests that have lost several conflicts or are cheap to prepare again (commitOptions.divisible).
-func (r *request) inOrder(core *Core, wall int64) (clock.Stamp, error) {
+func (r *request) prepareAndSequence(core *Core, wall int64) (clock.Stamp, error) {
 	p, err := r.prepare(core, wall, true)
 	if err != nil {
 		return clock.Stamp{}, err
@@ -314,7 +314,7 @@ func (r *request) inOrder(core *Core, wall int64) (clock.Stamp, error) {
 	if p.Lacks() {
 		return clock.Stamp{}, sequencer.ErrStale // a resource was transferred since; the caller requests it again
 	}
-	if r.prepared, r.early = p, false; p.Empty() {
+	if r.prepared, r.ackEarly = p, false; p.Empty() {
 		return clock.Stamp{}, nil
 	}
 	return core.Sequence(p, wall)
@@ -339,7 +339,7 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 			p.locks.End(a.request.lock)
 		}
 		// A stale transaction can retry at once, because the commit that overtook it is visible.
-		if a.request.early && a.err == nil || errors.Is(a.err, sequencer.ErrStale) {
+		if a.request.ackEarly && a.err == nil || errors.Is(a.err, sequencer.ErrStale) {
 			a.request.reply <- *a
 			a.request = nil
 		}
@@ -348,10 +348,10 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 		p.markActive()
 	}
 	p.delay.unanswered.Add(countUnanswered(acks))
-	p.groups <- inFlight{core, g, acks, queued}
+	p.groups <- inFlightGroup{core, g, acks, queued}
 }
 
-// persist is the goroutine of the disk: it waits for one group after another to be durable, and answers the requests.
+// persist is the sync goroutine: it waits for each group in turn to become durable, and answers its requests.
 func (p *commitPipeline) persist() {
 	defer close(p.persisted)
 	for g := range p.groups {
@@ -377,9 +377,9 @@ func (p *commitPipeline) persist() {
 	}
 }
 
-// makeDurable returns when a group can no longer be lost, or with the reason why it may be. Core.sealWith has given the group to
-// the store as one batch, and kv.Pending says when that is safe. So a store that copies batches to other machines needs no
-// change here.
+// makeDurable waits until a group is durable, or returns the store's error. Core.sealWith has given the group to the store as
+// one batch, and kv.Pending reports when that is durable, so a store that copies batches to other machines needs no change
+// here.
 func (p *commitPipeline) makeDurable(core *Core, g *Group) error {
 	if g == nil {
 		return nil

@@ -60,7 +60,7 @@ func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
 
 // compactExpired compacts expired batches up to a size limit.
 func (r *compactionRound) compactExpired() (more bool, err error) {
-	var failed error
+	var compactErr error
 	size, atEnd := 0, true
 	err = r.log.EachFrom(r.core.db, r.head.Compacted, func(b *Batch) bool {
 		r.head.Compacted = messages.Position{Number: b.Number, Index: b.First}
@@ -69,12 +69,12 @@ func (r *compactionRound) compactExpired() (more bool, err error) {
 			return false
 		}
 		size += len(b.Data)
-		more, failed = r.Compact(b)
-		atEnd = failed == nil && !more
+		more, compactErr = r.Compact(b)
+		atEnd = compactErr == nil && !more
 		return atEnd
 	})
 	if err == nil {
-		err = failed
+		err = compactErr
 	}
 	if err != nil {
 		return false, err
@@ -84,14 +84,14 @@ func (r *compactionRound) compactExpired() (more bool, err error) {
 		r.head.Compacted = messages.Position{Number: end.Next}
 	}
 	if r.KeptEmpty && r.head.EmptyHorizon.Before == 0 {
-		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.arrivedUpto(), Before: end.Next}
+		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.completeUpTo(), Before: end.Next}
 		more = true
 	}
 	return more, err
 }
 
-// arrivedUpto returns a time up to which all messages have arrived.
-func (r *compactionRound) arrivedUpto() clock.Time {
+// completeUpTo returns a time up to which all messages have arrived.
+func (r *compactionRound) completeUpTo() clock.Time {
 	if r.coll.Local {
 		return r.core.seq.Clock().Now()
 	}
@@ -108,9 +108,10 @@ func (r *compactionRound) canDropEmpty() (bool, error) {
 	if err := r.loadReaders(); err != nil {
 		return false, err
 	}
-	return len(r.subscriptions) == 0 && r.needed >= e.Before || e.Until.Millis()+r.retentionMs <= r.wallMs, nil
+	return len(r.subscriptions) == 0 && r.firstNeeded >= e.Before || e.Until.Millis()+r.retentionMs <= r.wallMs, nil
 }
 
+// dropEmpty deletes a bounded number of tombstones up to the horizon. After the last of them it sets a new horizon if later ones remain.
 func (r *compactionRound) dropEmpty() error {
 	more, err := r.DeleteEmpty(r.head.EmptyHorizon.Until)
 	if more || err != nil {
@@ -122,7 +123,7 @@ func (r *compactionRound) dropEmpty() error {
 	}
 	if r.head.EmptyHorizon = (messages.EmptyHorizon{}); emptyRemain {
 		end, err := r.core.streams.tail(r.coll.Number)
-		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.arrivedUpto(), Before: end.Next}
+		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.completeUpTo(), Before: end.Next}
 		return err
 	}
 	return nil

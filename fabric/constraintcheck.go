@@ -237,7 +237,7 @@ func uniqueValue(fields []string, doc value.Value) (key []byte, complete bool) {
 // will show that the value is taken. The home of a removed document returns as well.
 func (c constraintCheck) releaseResources() error {
 	for _, n := range c.p.needs.resources {
-		switch release := n.kind == uniqueValueRight || n.document != "" && c.removes(&n); {
+		switch release := n.kind == uniqueValueRight || n.document != "" && c.removesDocument(&n); {
 		case n.transferred && release:
 			if err := c.writeOwners("t:"+n.name, value.Null()); err != nil {
 				return err
@@ -263,8 +263,8 @@ func (c constraintCheck) enforce() error {
 	return c.releaseResources()
 }
 
-// removes reports whether the document is absent after the transaction.
-func (c constraintCheck) removes(home *neededResource) bool {
+// removesDocument reports whether the document is absent after the transaction.
+func (c constraintCheck) removesDocument(home *neededResource) bool {
 	d := c.p.find(c.keys.Document(nil, home.collection.Number, home.document))
 	return d != nil && !d.exists
 }

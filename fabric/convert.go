@@ -18,10 +18,10 @@ import (
 // an interrupted scan can start again.
 
 const (
-	// convertScan is how many entries one round of upkeep (background maintenance) examines.
-	convertScan = 32 * upkeepChunk
-	// openSeeks limits the seeks in indexes while a fabric opens.
-	openSeeks = 10_000
+	// maxConvertScan is how many entries one round of upkeep (background maintenance) examines.
+	maxConvertScan = 32 * upkeepChunk
+	// maxSeeksAtOpen limits the seeks in indexes while a fabric opens.
+	maxSeeksAtOpen = 10_000
 )
 
 // convertible reports whether the entries of an index can be converted in place.
@@ -44,9 +44,9 @@ func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 	var last []byte
 	more := it.Next()
 	scanned := 0
-	for ; more && err == nil && scanned < convertScan && len(work.Deletes) < upkeepChunk; scanned++ {
+	for ; more && err == nil && scanned < maxConvertScan && len(work.Deletes) < upkeepChunk; scanned++ {
 		last = bytes.Clone(it.Key())
-		err = c.convert(coll, x, last, it.Value(), &work)
+		err = c.convertEntry(coll, x, last, it.Value(), &work)
 		more = it.Next()
 	}
 	if closeErr := it.Close(); err == nil {
@@ -62,9 +62,9 @@ func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 	return c.filled(coll, x, &work)
 }
 
-// convert replaces an outdated entry with the document's current ones: several if integers collided in it, none if the document
+// convertEntry replaces an outdated entry with the document's current ones: several if integers collided in it, none if the document
 // has changed.
-func (c *Core) convert(coll *schema.Collection, x *schema.Index, ikey, holder []byte, work *sequencer.Prepared) error {
+func (c *Core) convertEntry(coll *schema.Collection, x *schema.Index, ikey, holder []byte, work *sequencer.Prepared) error {
 	entry := ikey[len(c.keys.IndexSpace(nil, x.Number)):]
 	rest, outdated, err := index.Outdated(x, entry)
 	if err != nil {
@@ -78,7 +78,7 @@ func (c *Core) convert(coll *schema.Collection, x *schema.Index, ikey, holder []
 	}
 	key := string(rest)
 	work.Deletes = append(work.Deletes, sequencer.Put{Key: ikey, Guard: entryGuard(x, ikey)})
-	doc, found, err := c.stored(coll, key, c.current)
+	doc, found, err := c.readStored(coll, key, c.current)
 	if err != nil || !found {
 		return err
 	}
@@ -96,8 +96,8 @@ func (c *Core) convert(coll *schema.Collection, x *schema.Index, ikey, holder []
 	return nil
 }
 
-// stored reads the content of a document, expired or not.
-func (c *Core) stored(coll *schema.Collection, key string, get func(key []byte) ([]byte, error)) (doc value.Value, found bool, err error) {
+// readStored reads the content of a document, expired or not.
+func (c *Core) readStored(coll *schema.Collection, key string, get func(key []byte) ([]byte, error)) (doc value.Value, found bool, err error) {
 	dkey := c.keys.Document(nil, coll.Number, key)
 	record, err := get(dkey)
 	if err != nil || record == nil || codec.RecordHidden(record) {
@@ -119,7 +119,7 @@ func (c *Core) holder(coll *schema.Collection, r reservation, get func(key []byt
 	if holder, err = get(r.older); err != nil || holder == nil {
 		return nil, err
 	}
-	doc, found, err := c.stored(coll, string(holder), get)
+	doc, found, err := c.readStored(coll, string(holder), get)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (c *Core) holder(coll *schema.Collection, r reservation, get func(key []byt
 
 // skipConversions marks as converted the indexes in which a bounded probe proves that no entry is outdated.
 func (c *Core) skipConversions() error {
-	probe := indexProbe{seeks: openSeeks}
+	probe := indexProbe{seeksLeft: maxSeeksAtOpen}
 	skipped := false
 	for _, coll := range c.schema.All() {
 		for i := range coll.Indexes {
@@ -160,8 +160,8 @@ func (c *Core) skipConversions() error {
 
 // indexProbe searches indexes for outdated entries with a limited number of seeks.
 type indexProbe struct {
-	it    kv.Iterator
-	seeks int // how many seeks are left
+	it        kv.Iterator
+	seeksLeft int // how many seeks are left
 }
 
 // isCurrent reports whether an index certainly has no outdated entry.
@@ -171,15 +171,15 @@ func (l *indexProbe) isCurrent(db kv.Reader, space []byte, fields int) (bool, er
 		return false, err
 	}
 	l.it = it
-	clean := l.clean(space, fields)
+	clean := l.isPrefixCurrent(space, fields)
 	return clean, it.Close()
 }
 
-// clean reports whether the entries under a prefix are all current. It seeks to where outdated values of the next field would be,
+// isPrefixCurrent reports whether the entries under a prefix are all current. It seeks to where outdated values of the next field would be,
 // then recurses into each value that is present. It returns false when the seeks run out.
-func (l *indexProbe) clean(prefix []byte, fields int) bool {
+func (l *indexProbe) isPrefixCurrent(prefix []byte, fields int) bool {
 	for _, r := range value.OffsetRanges() { // the key ranges of numbers too large for an exact float64
-		if l.seeks--; l.seeks < 0 || l.it.SeekGE(slices.Concat(prefix, r.Lower)) && bytes.Compare(l.it.Key(), slices.Concat(prefix, r.Upper)) < 0 {
+		if l.seeksLeft--; l.seeksLeft < 0 || l.it.SeekGE(slices.Concat(prefix, r.Lower)) && bytes.Compare(l.it.Key(), slices.Concat(prefix, r.Upper)) < 0 {
 			return false
 		}
 	}
@@ -187,7 +187,7 @@ func (l *indexProbe) clean(prefix []byte, fields int) bool {
 		return true
 	}
 	for at := prefix; ; {
-		if l.seeks--; l.seeks < 0 {
+		if l.seeksLeft--; l.seeksLeft < 0 {
 			return false
 		}
 		if !l.it.SeekGE(at) || !bytes.HasPrefix(l.it.Key(), prefix) {
@@ -198,7 +198,7 @@ func (l *indexProbe) clean(prefix []byte, fields int) bool {
 			return false
 		}
 		valuePrefix := bytes.Clone(l.it.Key()[:len(l.it.Key())-len(rest)])
-		if !l.clean(valuePrefix, fields-1) {
+		if !l.isPrefixCurrent(valuePrefix, fields-1) {
 			return false
 		}
 		at = layout.End(valuePrefix)

@@ -20,11 +20,11 @@ func (ps *Promises) Declare(strong, invariants *value.Value) (Declaration, error
 	}
 	d.By, _ = f.Membership()
 	d.Number = f.cfg.Options.Random()>>12 | 1 // never zero, and with 52 bits exact as a JSON number
-	return d, NameFields(&d, f.cfg.Options.Compile)
+	return d, RecordCheckFields(&d, f.cfg.Options.Compile)
 }
 
-// NameFields records which fields the checks of a declaration name, and refuses checks that cannot be computed.
-func NameFields(d *Declaration, compile func(text string) (*Predicate, error)) error {
+// RecordCheckFields records which fields each check constraint of a declaration reads, and refuses checks that do not compile.
+func RecordCheckFields(d *Declaration, compile func(text string) (*Predicate, error)) error {
 	if d.Invariants == nil || len(d.Invariants.Check) == 0 {
 		return nil
 	}
@@ -35,7 +35,7 @@ func NameFields(d *Declaration, compile func(text string) (*Predicate, error)) e
 		}
 		p, err := checks.get(text)
 		if err == nil {
-			err = d.Invariants.Name(text, p.Fields)
+			err = d.Invariants.SetCheckFields(text, p.Fields)
 		}
 		if err != nil {
 			return failure(BadArgument, "invariants.check: %v", err).from(err)
@@ -60,7 +60,7 @@ func checkNewPromises(s *schema.Schema, spec *CollectionSpec, declarations map[s
 	if coll.CRDT, err = parseDeclarations(coll.CRDT, declarations); err != nil {
 		return err
 	}
-	spec.WaitForSync = spec.WaitForSync || coll.Promises.Synced()
+	spec.WaitForSync = spec.WaitForSync || coll.Promises.RequiresSync()
 	return checkPromises(s, &coll)
 }
 
@@ -68,7 +68,7 @@ func checkNewPromises(s *schema.Schema, spec *CollectionSpec, declarations map[s
 func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) error {
 	next := *c
 	if props.Declaration != nil {
-		if err := checkStableRules(&c.Promises, props.Declaration); err != nil {
+		if err := checkImmutableRules(&c.Promises, props.Declaration); err != nil {
 			return err
 		}
 		next.Promises = c.Promises.Declared(*props.Declaration)
@@ -82,7 +82,7 @@ func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) er
 	if props.AllowAsync != nil {
 		next.AllowAsync = *props.AllowAsync
 	}
-	if props.WaitForSync != nil && !*props.WaitForSync && next.Promises.Synced() {
+	if props.WaitForSync != nil && !*props.WaitForSync && next.Promises.RequiresSync() {
 		return failure(BadArgument, "waitForSync is false: strong documents and unique values are acknowledged when they are on disk, so leave it out or send true").in(c.Name, "")
 	}
 	var err error
@@ -97,16 +97,16 @@ func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) er
 			props.Extra = map[string]string{}
 		}
 		props.Extra[schema.ExtraPromises] = text
-		if on := true; next.Promises.Synced() {
+		if on := true; next.Promises.RequiresSync() {
 			props.WaitForSync = &on
 		}
 	}
 	return nil
 }
 
-// checkStableRules refuses to change the kind of home (the location that may write a strong document) or the rule of a reference,
+// checkImmutableRules refuses to change the kind of home (the location that may write a strong document) or the rule of a reference,
 // because locations that have not yet applied the change would follow the old one.
-func checkStableRules(current *schema.Promises, d *Declaration) error {
+func checkImmutableRules(current *schema.Promises, d *Declaration) error {
 	if d.Home != nil && *d.Home != "" && current.Strong() && *d.Home != current.Home {
 		return failure(BadArgument, `strong: the home is %q and cannot be changed to %q: send "strong": false first, then declare it again`, current.Home, *d.Home)
 	}

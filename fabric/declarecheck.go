@@ -38,14 +38,14 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 			next.References = append(next.References, key)
 		}
 	}
-	a := activation{pending: newPromises, broken: map[string]schema.Violations{}}
-	a.inspect = core.promises.inspections(&next, newPromises, func(key string) (value.Value, bool, error) { return storedDocument(core, coll, key) })
-	if len(a.inspect) == 0 {
+	a := activation{pending: newPromises, violations: map[string]schema.Violations{}}
+	a.inspections = core.promises.inspections(&next, newPromises, func(key string) (value.Value, bool, error) { return storedDocument(core, coll, key) })
+	if len(a.inspections) == 0 {
 		return nil
 	}
 	v := f.View()
 	defer func() { _ = v.Close() }()
-	var failed error
+	var visitErr error
 	err := v.each(coll, "", false, func(d Document) bool {
 		doc, err := d.Value()
 		if err == nil {
@@ -54,14 +54,14 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 		if ctx.Err() != nil {
 			err = timedOut(ctx, "the documents are still being compared with what is declared, and nothing was declared; give the request more time")
 		}
-		failed = err
+		visitErr = err
 		return err == nil
 	})
-	if err != nil || failed != nil {
-		return errors.Join(err, failed)
+	if err != nil || visitErr != nil {
+		return errors.Join(err, visitErr)
 	}
 	for _, name := range next.Promises.Names() {
-		if b := a.broken[name]; b.Count > 0 {
+		if b := a.violations[name]; b.Count > 0 {
 			return failure(InvariantBroken, "%s is broken by %d documents, and nothing was declared: correct or remove them first. Their keys: %s", name, b.Count,
 				strings.Join(b.Keys, ", ")).in(collection, "")
 		}

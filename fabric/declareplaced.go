@@ -30,7 +30,7 @@ type schemaWrite struct {
 	p     *Prepared
 	write *Write
 
-	expels      *schema.Collection // whose expired documents the write must remove, or nil
+	expels      *schema.Collection // the collection whose expired documents the write must remove, or nil
 	needsOwners bool               // the write declares constraints or bounded counters, which need OwnersCollection
 }
 
@@ -45,13 +45,13 @@ func (s *schemaWrite) prepare() error {
 	}
 	s.expels, _ = expels(s.p.schema, s.write)
 	extra, _ := s.write.Document.Get("extra")
-	s.needsOwners = textIn(extra, schema.ExtraPromises) != "" || schema.HasEscrow(extra)
-	_, places := extra.Get(schema.ExtraPlacement)
-	if places && s.write.Op != Insert && s.write.Collection == schema.Replicated {
+	s.needsOwners = stringField(extra, schema.ExtraPromises) != "" || schema.HasEscrow(extra)
+	_, setsPlacement := extra.Get(schema.ExtraPlacement)
+	if setsPlacement && s.write.Op != Insert && s.write.Collection == schema.Replicated {
 		return failure(BadArgument, "placement is set when a collection is created: create another collection, and copy the rows")
 	}
 	current := s.p.schema.Definition(s.write.Key)
-	if s.write.Collection == schema.Replicated && (current != nil || textIn(extra, schema.ExtraPlacement) != "" || schema.IsCopy(s.write.Document)) {
+	if s.write.Collection == schema.Replicated && (current != nil || stringField(extra, schema.ExtraPlacement) != "" || schema.IsCopy(s.write.Document)) {
 		s.preparePlaced(cmp.Or(current, &schema.Definition{}))
 	}
 	return nil
@@ -126,7 +126,7 @@ func repeatSetting(key, member string, text value.Value) SchemaChange {
 		}
 		declared, err := value.Parse([]byte(text.Str()), value.DefaultLimits)
 		if err != nil || index == "" || declared.IsNull() {
-			return nil, failure(BadArgument, notRepeated)
+			return nil, failure(BadArgument, notRepeatedMessage)
 		}
 		return recreateIndex(key, index, declared)(s)
 	}

@@ -28,15 +28,15 @@ type referenceDeclaration struct {
 func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	d := referenceDeclaration{core: ps.core, p: p, write: w}
 	if w.Op == Insert {
-		d.coll = &schema.Collection{CollectionSpec: schema.CollectionSpec{Name: textIn(w.Document, "name"), Local: w.Collection == schema.Private}}
-		d.coll.Expires = boolIn(w.Document, "expires")
+		d.coll = &schema.Collection{CollectionSpec: schema.CollectionSpec{Name: stringField(w.Document, "name"), Local: w.Collection == schema.Private}}
+		d.coll.Expires = boolField(w.Document, "expires")
 	} else {
 		d.coll, _ = p.schema.Described(w.Collection, w.Key)
 	}
 	if d.coll == nil {
 		return nil
 	}
-	if boolIn(w.Document, "dropped") {
+	if boolField(w.Document, "dropped") {
 		return d.checkDrop()
 	}
 	if err := d.checkExpiry(); err != nil {
@@ -58,12 +58,12 @@ func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	return nil
 }
 
-func textIn(doc value.Value, name string) string {
+func stringField(doc value.Value, name string) string {
 	v, _ := doc.Get(name)
 	return v.Str()
 }
 
-func boolIn(doc value.Value, name string) bool {
+func boolField(doc value.Value, name string) bool {
 	v, _ := doc.Get(name)
 	return v.Kind() == value.KindBool && v.Bool()
 }
@@ -196,7 +196,7 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 	v := newVisibility(c, c.current, nil, true)
 	for _, f := range coll.ReferencedBy {
 		if f.Unindexed {
-			return unindexedReference(f).in(coll.Name, "")
+			return unindexedReferenceError(f).in(coll.Name, "")
 		}
 		if f.From.Number == coll.Number {
 			continue
@@ -258,13 +258,13 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 	return nil
 }
 
-// reviewReferences recomputes visibility in the touched collections whose references have changed.
-func (ps *Promises) reviewReferences(old *schema.Schema, touched []*schema.Collection) error {
+// recomputeVisibility recomputes visibility in the touched collections whose references have changed.
+func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Collection) error {
 	c := ps.core
 	var v *visibility
 	for _, after := range touched {
 		before, ok := old.Identified(after.Identity())
-		if !ok || containsAll(before.ReferencedBy, after.ReferencedBy) && containsAll(before.References, after.References) && containsAll(after.References, before.References) {
+		if !ok || isSubset(before.ReferencedBy, after.ReferencedBy) && isSubset(before.References, after.References) && isSubset(after.References, before.References) {
 			continue // a new incoming reference changes no document by itself
 		}
 		if !after.Retains() {
@@ -273,7 +273,7 @@ func (ps *Promises) reviewReferences(old *schema.Schema, touched []*schema.Colle
 		if v == nil {
 			v = newVisibility(c, c.current, nil, true)
 		}
-		if err := v.review(after); err != nil {
+		if err := v.markAffected(after); err != nil {
 			return err
 		}
 	}
@@ -293,8 +293,8 @@ func (ps *Promises) reviewReferences(old *schema.Schema, touched []*schema.Colle
 	return nil
 }
 
-// containsAll reports whether every foreign key in the first list is also in the second.
-func containsAll(subset, all []*schema.ForeignKey) bool {
+// isSubset reports whether every foreign key in the first list is also in the second.
+func isSubset(subset, all []*schema.ForeignKey) bool {
 	return !slices.ContainsFunc(subset, func(f *schema.ForeignKey) bool {
 		return !slices.ContainsFunc(all, func(g *schema.ForeignKey) bool {
 			return f.Field == g.Field && f.From.Number == g.From.Number && f.To.Number == g.To.Number && f.HideChild == g.HideChild && f.Since == g.Since
@@ -302,8 +302,8 @@ func containsAll(subset, all []*schema.ForeignKey) bool {
 	})
 }
 
-// review marks for recomputation the documents of a collection whose visibility may depend on references.
-func (v *visibility) review(coll *schema.Collection) error {
+// markAffected marks for recomputation the documents of a collection whose visibility may depend on references.
+func (v *visibility) markAffected(coll *schema.Collection) error {
 	return v.core.eachRecord(coll.Number, func(dkey, record []byte) error {
 		overruled := codec.RecordRetained(record) || codec.RecordOrphaned(record)
 		if !overruled && (codec.RecordHidden(record) || len(coll.References) == 0) {
@@ -324,13 +324,13 @@ func (v *visibility) review(coll *schema.Collection) error {
 			}
 			if !parent.shown {
 				overruled = true
-				v.consider(parent)
+				v.openNode(parent)
 			} else if !parent.opened {
 				delete(v.nodes, string(parent.dkey)) // bounds memory, since most parents are not needed again
 			}
 		}
 		if overruled {
-			v.consider(n)
+			v.openNode(n)
 		} else {
 			delete(v.nodes, string(dkey))
 		}

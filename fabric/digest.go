@@ -78,22 +78,23 @@ func (v *View) digest(ctx context.Context, at clock.Time) (Digest, error) {
 // digester computes the digest of one collection.
 type digester struct {
 	*View
-	c      *schema.Collection
-	ctx    context.Context
-	read   int // records and entries
-	sum    uint64
-	buffer []byte
+	c       *schema.Collection
+	ctx     context.Context
+	scanned int // records and entries
+	sum     uint64
+	buffer  []byte
 }
 
 // checkContext returns the context's error, which it polls every 4096 calls.
 func (d *digester) checkContext() error {
-	if d.read++; d.read%4096 == 0 {
+	if d.scanned++; d.scanned%4096 == 0 {
 		return d.ctx.Err()
 	}
 	return nil
 }
 
-func (d *digester) collection() error {
+// hashCollection adds the collection's documents and index entries to the sum.
+func (d *digester) hashCollection() error {
 	space := d.core.keys.DocumentSpace(d.c.Number)
 	documents := int64(0)
 	err := each(d.reader, space, layout.End(space), func(key, record []byte) error {
@@ -109,7 +110,7 @@ func (d *digester) collection() error {
 			d.buffer = codec.AppendStamp(append(d.buffer, 0), stamp)
 			d.sum += xxhash.Sum64(append(d.buffer, text...))
 		}
-		if err := d.entriesOf(key, text, visible); err != nil {
+		if err := d.adjustIndexSum(key, text, visible); err != nil {
 			return err
 		}
 		return d.checkContext()
@@ -127,7 +128,7 @@ func (d *digester) collection() error {
 	}
 	for i := range d.c.Indexes {
 		if x := &d.c.Indexes[i]; x.Ready {
-			if err := d.entries(x); err != nil {
+			if err := d.hashIndex(x); err != nil {
 				return err
 			}
 		}
@@ -135,9 +136,9 @@ func (d *digester) collection() error {
 	return nil
 }
 
-// entriesOf corrects the sum for local differences in index entries. An index that is still being filled counts the entries
+// adjustIndexSum corrects the sum for local differences in index entries. An index that is still being filled counts the entries
 // that it will have. An expired document's entries are subtracted, because locations delete them at different times.
-func (d *digester) entriesOf(key, text []byte, visible bool) error {
+func (d *digester) adjustIndexSum(key, text []byte, visible bool) error {
 	var doc value.Value
 	parsed := false
 	for i := range d.c.Indexes {
@@ -157,17 +158,17 @@ func (d *digester) entriesOf(key, text []byte, visible bool) error {
 		slices.SortFunc(entries, bytes.Compare)
 		for _, entry := range slices.CompactFunc(entries, bytes.Equal) {
 			if visible {
-				d.sum += d.entry(x, entry, holder)
+				d.sum += d.hashEntry(x, entry, holder)
 			} else {
-				d.sum -= d.entry(x, entry, holder)
+				d.sum -= d.hashEntry(x, entry, holder)
 			}
 		}
 	}
 	return nil
 }
 
-// entries hashes an index as it is stored, so that a missing or extra entry changes the sum.
-func (d *digester) entries(x *schema.Index) error {
+// hashIndex hashes an index as it is stored, so that a missing or extra entry changes the sum.
+func (d *digester) hashIndex(x *schema.Index) error {
 	space := d.core.keys.IndexSpace(nil, x.Number)
 	return each(d.reader, space, layout.End(space), func(key, data []byte) error {
 		entry, holder := key[len(space):], string(data)
@@ -177,12 +178,12 @@ func (d *digester) entries(x *schema.Index) error {
 				return corrupt(key, err)
 			}
 		}
-		d.sum += d.entry(x, entry, holder)
+		d.sum += d.hashEntry(x, entry, holder)
 		return d.checkContext()
 	})
 }
 
-func (d *digester) entry(x *schema.Index, entry []byte, holder string) uint64 {
+func (d *digester) hashEntry(x *schema.Index, entry []byte, holder string) uint64 {
 	d.buffer = append(append(append(append(d.buffer[:0], d.c.StoredName()...), 0), x.Name...), 0)
 	d.buffer = append(append(append(d.buffer, entry...), 0), holder...)
 	return xxhash.Sum64(d.buffer)

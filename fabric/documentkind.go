@@ -45,8 +45,8 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		return err
 	}
 	if collection.Promises.Strong() {
-		if isHome, failed := (constraintCheck{c, p}).atHome(collection, key); failed != nil {
-			return failure(Failed, "reading the home of %s/%s failed", w.Collection, key).from(failed)
+		if isHome, readErr := (constraintCheck{c, p}).atHome(collection, key); readErr != nil {
+			return failure(Failed, "reading the home of %s/%s failed", w.Collection, key).from(readErr)
 		} else if !isHome {
 			if w.Op == removeExpiredOp {
 				p.needs.missing, p.needs.unconfirmed = nil, false // the document's home, its only writer, publishes the expiry
@@ -126,9 +126,9 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 }
 
 func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, error) {
-	d, failed := t.find(&w)
-	if failed != nil {
-		return TxWritten{}, t.noted(failed)
+	d, findErr := t.find(&w)
+	if findErr != nil {
+		return TxWritten{}, t.noted(findErr)
 	}
 	t.state.Reads, t.state.results = t.state.Reads[:0], t.state.results[:0]
 	if w.Key != "" { // no other location has a document with a generated key
@@ -218,7 +218,7 @@ func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.
 
 func (documentKind) digest(ctx context.Context, v *View, coll *schema.Collection) (uint64, error) {
 	d := digester{View: v, c: coll, ctx: ctx}
-	err := d.collection()
+	err := d.hashCollection()
 	return d.sum, err
 }
 

@@ -34,7 +34,7 @@ type Erasure struct {
 
 // RecordEraser lets a sweep rewrite records (RecordWrite) whose format only their writer knows.
 type RecordEraser struct {
-	Prefix string // of their keys
+	Prefix string // the key prefix of the records
 	// Erase returns a record without the data of the subjects.
 	Erase func(data []byte, subjects *SubjectSet) ([]byte, error)
 }
@@ -42,13 +42,13 @@ type RecordEraser struct {
 // SubjectSet recognises some data subjects of a region. Its methods return the record key of the subject, or "".
 // It belongs to one goroutine.
 type SubjectSet struct {
-	region         string
-	records        map[string]bool
-	last, lastHash string // keys mostly come in order, so one subject is hashed once
+	region                string
+	records               map[string]bool
+	lastSubject, lastHash string // keys mostly come in order, so one subject is hashed once
 }
 
-// In returns the subjects as a set.
-func (e Erasure) In(regionName string) *SubjectSet {
+// SubjectSet returns the erasure's subjects as a set for the named region.
+func (e Erasure) SubjectSet(regionName string) *SubjectSet {
 	s := &SubjectSet{region: regionName, records: make(map[string]bool, len(e.Subjects))}
 	for _, record := range e.Subjects {
 		s.records[record] = true
@@ -59,8 +59,8 @@ func (e Erasure) In(regionName string) *SubjectSet {
 // OfKey finds the subject of a key.
 func (s *SubjectSet) OfKey(key string) string {
 	subject, ok := subjectIn(s.region, key)
-	if ok && subject != s.last {
-		s.last, s.lastHash = strings.Clone(subject), region.RecordKey(subject)
+	if ok && subject != s.lastSubject {
+		s.lastSubject, s.lastHash = strings.Clone(subject), region.RecordKey(subject)
 	}
 	if !ok || !s.records[s.lastHash] {
 		return ""
@@ -126,7 +126,7 @@ func upToAny(text []byte, ends string) []byte {
 // belongs to any subject, only the key counts; otherwise the texts are searched for a name.
 func (s *SubjectSet) OfCopy(key string, texts ...[]byte) string {
 	record := s.OfDocumentKey(key)
-	if _, filed := subjectIn(s.region, key); filed {
+	if _, hasSubject := subjectIn(s.region, key); hasSubject {
 		return record
 	}
 	for i := 0; record == "" && i < len(texts); i++ {
@@ -152,14 +152,15 @@ func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []by
 	return s.OfDocumentKey(key)
 }
 
-// isStaleReply reports whether a document has the result of a function call from before a time. A result may hold any subject's data.
+// isStaleReply reports whether a document holds the result of a function call that was stored at or before the given time. A
+// result may hold any subject's data.
 func isStaleReply(coll *schema.Collection, record []byte, before clock.Time) bool {
 	if coll.Name != repliesCollection || codec.RecordHidden(record) {
 		return false
 	}
 	stamp, _ := codec.RecordRev(record)
-	_, kept := value.Lazy(codec.RecordText(record)).Get("result")
-	return kept && stamp.Time <= before
+	_, hasResult := value.Lazy(codec.RecordText(record)).Get("result")
+	return hasResult && stamp.Time <= before
 }
 
 // errStopScan ends a scan early.
@@ -171,13 +172,13 @@ func (e Erasure) Removals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(*schema.Collection) bool { return true })
 }
 
-// UnplacedRemovals is Removals for the collections that have no placement, such as that of timers, and so reads little.
+// UnplacedRemovals is Removals for the collections that have no placement, such as the one for timers. It reads far less.
 func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(coll *schema.Collection) bool { return coll.Placement == nil })
 }
 
 func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bool) (writes []Write, err error) {
-	set, records := e.In(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	set, records := e.SubjectSet(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	closedAt := records.lastChange(e.Subjects)
 	for _, coll := range v.state.schema.All() {
 		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || err != nil {
@@ -217,7 +218,7 @@ func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	if writes, err := (Erasure{Subjects: e.Subjects}).UnplacedRemovals(v, 1); err != nil || len(writes) > 0 {
 		return err == nil, err
 	}
-	s := sweep{core: v.core, reader: v.reader, set: e.In(v.core.region)}
+	s := sweep{core: v.core, reader: v.reader, set: e.SubjectSet(v.core.region)}
 	for _, coll := range v.state.schema.All() {
 		if coll.Placement == nil || coll.Publisher.Name != "" {
 			continue

@@ -61,9 +61,9 @@ func (r *subjectRecords) stateOfKey(key string) Code {
 	return ""
 }
 
-func isClosedSubject(state Code) bool { return state == SubjectErased || state == SubjectMoved }
+func isErasedOrMoved(state Code) bool { return state == SubjectErased || state == SubjectMoved }
 
-// lastChange returns when the newest of some records was written.
+// lastChange returns when the newest of the given records was written.
 func (r *subjectRecords) lastChange(recordKeys []string) (last clock.Time) {
 	for _, key := range recordKeys {
 		if record := r.get(key); record != nil {
@@ -111,7 +111,7 @@ func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 // withoutErasedCopies returns the write of a table of parked messages without the copies of erased subjects.
 func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error) {
 	w.Changes.Cells = slices.DeleteFunc(slices.Clone(w.Changes.Cells), func(cell state.Cell) bool {
-		return bytes.HasPrefix(cell.Key, w.Table.copyCells()) && r.stateOfKey(string(parkedMessage(cell.Value).Key)) == SubjectErased
+		return bytes.HasPrefix(cell.Key, w.Table.copyPrefix()) && r.stateOfKey(string(parkedMessage(cell.Value).Key)) == SubjectErased
 	})
 	return &w, r.failure()
 }
@@ -129,8 +129,8 @@ func (id TableID) parksMessages() bool {
 		id.owner.kind == ownedByCollection && strings.HasPrefix(id.Name, SessionTablePrefix)
 }
 
-// copyCells returns the key prefix of the message copies in a table that parks messages.
-func (id TableID) copyCells() []byte {
+// copyPrefix returns the key prefix of the message copies in a table that parks messages.
+func (id TableID) copyPrefix() []byte {
 	if id.owner.kind == ownedByCollection {
 		return nil
 	}

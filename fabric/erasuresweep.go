@@ -16,10 +16,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The limits of one round, during which commits wait.
+// The limits of one round of a sweep. Commits wait during a round.
 const (
-	sweepRecords = 2048
-	sweepBytes   = 2 << 20
+	maxSweepRecords = 2048
+	maxSweepBytes   = 2 << 20
 )
 
 // sweep finds the stored data of the data subjects (persons) of an Erasure, and collects the changes that delete it.
@@ -47,12 +47,12 @@ func newSweepScan(space []byte, coll *schema.Collection, round func(*sweepScan) 
 	return &sweepScan{space: space, from: space, coll: coll, round: round}
 }
 
-// next visits the records of one round.
-func (s *sweep) next(scan *sweepScan, visit func(key, data []byte) error) error {
+// visitRound visits the records of one round.
+func (s *sweep) visitRound(scan *sweepScan, visit func(key, data []byte) error) error {
 	from, records, size := scan.from, 0, 0
 	scan.from = nil
 	err := each(s.reader, from, layout.End(scan.space), func(key, data []byte) error {
-		if records == sweepRecords || size >= sweepBytes {
+		if records == maxSweepRecords || size >= maxSweepBytes {
 			scan.from = bytes.Clone(key)
 			return errStopScan
 		}
@@ -65,9 +65,9 @@ func (s *sweep) next(scan *sweepScan, visit func(key, data []byte) error) error 
 	return err
 }
 
-// eachRecord returns a scan that handles each record by itself.
-func (s *sweep) eachRecord(space []byte, visit func(key, data []byte) error) *sweepScan {
-	return newSweepScan(space, nil, func(scan *sweepScan) error { return s.next(scan, visit) })
+// newRecordScan returns a scan that handles each record by itself.
+func (s *sweep) newRecordScan(space []byte, visit func(key, data []byte) error) *sweepScan {
+	return newSweepScan(space, nil, func(scan *sweepScan) error { return s.visitRound(scan, visit) })
 }
 
 func (s *sweep) changes() int { return len(s.work.Puts) + len(s.work.Deletes) }
@@ -93,13 +93,13 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	tables := c.keys.Space(nil, layout.Tables)
 	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
 		if id.parksMessages() {
-			list = append(list, s.eachRecord(append(id.cellSpace(c.keys), id.copyCells()...), s.parkedCopy))
+			list = append(list, s.newRecordScan(append(id.cellSpace(c.keys), id.copyPrefix()...), s.eraseParkedCopy))
 		}
 		return true, nil
 	})
-	list = append(list, s.eachRecord(c.keys.Space(nil, layout.Conflicts), s.conflict))
+	list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Conflicts), s.eraseConflict))
 	for _, eraser := range erasers {
-		list = append(list, s.eachRecord(recordKey(c.keys, eraser.Prefix), func(key, data []byte) error {
+		list = append(list, s.newRecordScan(recordKey(c.keys, eraser.Prefix), func(key, data []byte) error {
 			kept, err := eraser.Erase(data, s.set)
 			if err == nil && !bytes.Equal(kept, data) {
 				s.put(key, kept)
@@ -110,45 +110,45 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	if s.final {
 		// Folding (compacting merge metadata) drops the removed rows of materialized queries, whose keys name no subject.
 		fold := func(key, _ []byte) error { return c.foldOne(bytes.Clone(key)) }
-		list = append(list, s.eachRecord(c.keys.Space(nil, layout.Idempotency), s.idempotency), s.eachRecord(c.keys.Space(nil, layout.Folding), fold))
+		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Idempotency), s.maskIdempotencyRecord), s.newRecordScan(c.keys.Space(nil, layout.Folding), fold))
 	}
 	return list, err
 }
 
-// scansOf covers all kinds of data, because concurrent creations can leave a collection with several.
+// scansOf returns the scans of one collection. They cover all kinds of data, because concurrent creations can leave a collection with several.
 func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	keys := s.core.keys
-	list := []*sweepScan{newSweepScan(logOf(s.core, coll).BatchSpace(), coll, s.messages)}
+	list := []*sweepScan{newSweepScan(logOf(s.core, coll).BatchSpace(), coll, s.eraseMessages)}
 	layouts, err := points.Layouts(s.reader, keys, coll.Number)
 	for _, hash := range layouts {
-		list = append(list, newSweepScan(points.Space(keys, coll.Number, hash), coll, s.points))
+		list = append(list, newSweepScan(points.Space(keys, coll.Number, hash), coll, s.erasePoints))
 	}
 	if s.final && !coll.Derived {
-		list = append(list, newSweepScan(keys.DocumentSpace(coll.Number), coll, s.documents))
+		list = append(list, newSweepScan(keys.DocumentSpace(coll.Number), coll, s.eraseTombstones))
 	}
 	return list, err
 }
 
-// ofMessage finds the subject of a message. A derived message (an error record, a log line, a queued request) may have no key,
+// subjectOfMessage finds the subject of a message. A derived message (an error record, a log line, a queued request) may have no key,
 // so the final pass also searches its content.
-func (s *sweep) ofMessage(m *codec.Message, derived bool) string {
+func (s *sweep) subjectOfMessage(m *codec.Message, derived bool) string {
 	if derived && s.final {
 		return s.set.OfCopy(string(m.Key), m.Key, m.Payload, m.Properties)
 	}
 	return s.set.OfKey(string(m.Key))
 }
 
-func (s *sweep) messages(scan *sweepScan) error {
+func (s *sweep) eraseMessages(scan *sweepScan) error {
 	coll := scan.coll
 	round := messages.Compaction{Log: logOf(s.core, coll), Reader: s.reader}
-	err := s.next(scan, func(key, data []byte) error {
+	err := s.visitRound(scan, func(key, data []byte) error {
 		b, err := messages.ReadBatch(key, data)
 		if err != nil {
 			return err
 		}
 		var subjects []string
 		erased, err := round.Erase(&b, func(m *codec.Message) bool {
-			subject := s.ofMessage(m, coll.Placement == nil)
+			subject := s.subjectOfMessage(m, coll.Placement == nil)
 			if subject != "" {
 				subjects = append(subjects, subject)
 			}
@@ -222,9 +222,9 @@ func (s *sweep) emptyEntry(stamp clock.Stamp) error {
 	return nil
 }
 
-func (s *sweep) points(scan *sweepScan) error {
+func (s *sweep) erasePoints(scan *sweepScan) error {
 	eraser := points.NewEraser(s.reader, scan.space, func(text string) bool { return s.set.OfKey(text) != "" })
-	if err := s.next(scan, eraser.Visit); err != nil {
+	if err := s.visitRound(scan, eraser.Visit); err != nil {
 		return err
 	}
 	round, err := eraser.Finish()
@@ -242,15 +242,16 @@ func (s *sweep) points(scan *sweepScan) error {
 	return nil
 }
 
-// parkedCopy deletes a subject's message that a subscription has stored for a later delivery.
-func (s *sweep) parkedCopy(key, cell []byte) error {
-	if m := parkedMessage(cell); s.ofMessage(&m, true) != "" {
+// eraseParkedCopy deletes a subject's message that a subscription has stored for a later delivery.
+func (s *sweep) eraseParkedCopy(key, cell []byte) error {
+	if m := parkedMessage(cell); s.subjectOfMessage(&m, true) != "" {
 		s.delete(key)
 	}
 	return nil
 }
 
-func (s *sweep) conflict(key, data []byte) error {
+// eraseConflict deletes a conflict record that may hold a subject's data. If only its reason names a subject, it replaces the reason.
+func (s *sweep) eraseConflict(key, data []byte) error {
 	r, err := decodeConflict(data)
 	switch {
 	case err != nil:
@@ -264,9 +265,9 @@ func (s *sweep) conflict(key, data []byte) error {
 	return nil
 }
 
-// idempotency masks the subjects' document keys in an idempotency record. The record stays, so that a repeated request does not
+// maskIdempotencyRecord masks the subjects' document keys in an idempotency record. The record stays, so that a repeated request does not
 // write other subjects' documents twice.
-func (s *sweep) idempotency(key, data []byte) error {
+func (s *sweep) maskIdempotencyRecord(key, data []byte) error {
 	r := codec.NewReader("idempotency record", data)
 	receipt, _ := readResults(&r, r.Stamp())
 	if r.Err() != nil {
@@ -291,10 +292,10 @@ func (s *sweep) idempotency(key, data []byte) error {
 	return nil
 }
 
-// documents deletes tombstones, including those that folding keeps for their bounded counters.
-func (s *sweep) documents(scan *sweepScan) error {
+// eraseTombstones deletes tombstones, including those that folding keeps for their bounded counters.
+func (s *sweep) eraseTombstones(scan *sweepScan) error {
 	coll := scan.coll
-	return s.next(scan, func(dkey, record []byte) error {
+	return s.visitRound(scan, func(dkey, record []byte) error {
 		if isStaleReply(coll, record, s.closedAt) {
 			for subject := range s.set.records {
 				s.block(subject, "the stored results of function calls to expire")
@@ -305,8 +306,8 @@ func (s *sweep) documents(scan *sweepScan) error {
 		if subject == "" {
 			return nil
 		}
-		gone, err := s.removalIsStable(&writing{collection: coll, key: key, dkey: dkey}, record)
-		if gone {
+		deletable, err := s.removalIsStable(&writing{collection: coll, key: key, dkey: dkey}, record)
+		if deletable {
 			s.delete(dkey)
 			s.delete(s.core.keys.Hidden(coll.Number, key))
 		} else {

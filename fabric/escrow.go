@@ -20,30 +20,30 @@ import (
 
 // escrowShortage is a change of a bounded counter for which this location has too little escrow.
 type escrowShortage struct {
-	doc     *writing
-	path    value.Path
-	side    crdt.Sides
-	wanted  int64 // the escrow that the change needs
-	missing int64 // the part of it that this location does not hold
-	holders []escrowHolder
-	after   int64 // the counter's value after the change
-	bounds  crdt.Bounds
-	scale   int // decimal places of the fixed-point amounts above
+	doc      *writing
+	path     value.Path
+	side     crdt.Sides
+	needed   int64 // the escrow that the change needs
+	missing  int64 // the part of it that this location does not hold
+	holders  []escrowHolder
+	newValue int64 // the counter's value after the change
+	bounds   crdt.Bounds
+	scale    int // decimal places of the fixed-point amounts above
 }
 
 // outOfBounds reports whether the counter would leave its bounds, whichever location holds the escrow.
 func (s *escrowShortage) outOfBounds() bool {
-	return s.side == crdt.Down && s.after < s.bounds.Min || s.side == crdt.Up && s.after > s.bounds.Max
+	return s.side == crdt.Down && s.newValue < s.bounds.Min || s.side == crdt.Up && s.newValue > s.bounds.Max
 }
 
 // boundsError returns the error for a change that no location could make.
 func (s *escrowShortage) boundsError() *Error {
 	decimal := func(n int64) value.Value { return crdt.Decimal(n, s.scale) }
 	if s.side == crdt.Down {
-		return failure(OutOfBounds, "%s is %s and would go below %s: %s cannot be subtracted", s.path, decimal(s.after+s.wanted), decimal(s.bounds.Min), decimal(s.wanted)).
+		return failure(OutOfBounds, "%s is %s and would go below %s: %s cannot be subtracted", s.path, decimal(s.newValue+s.needed), decimal(s.bounds.Min), decimal(s.needed)).
 			in(s.doc.collection.Name, s.doc.key)
 	}
-	return failure(OutOfBounds, "%s is %s and would go above %s: %s cannot be added", s.path, decimal(s.after-s.wanted), decimal(s.bounds.Max), decimal(s.wanted)).
+	return failure(OutOfBounds, "%s is %s and would go above %s: %s cannot be added", s.path, decimal(s.newValue-s.needed), decimal(s.bounds.Max), decimal(s.needed)).
 		in(s.doc.collection.Name, s.doc.key)
 }
 
@@ -55,9 +55,9 @@ func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.
 			continue
 		}
 		c.p.needs.spendsEscrow = true
-		s := escrowShortage{doc: d, path: op.Path, side: crdt.Up, wanted: op.Number}
+		s := escrowShortage{doc: d, path: op.Path, side: crdt.Up, needed: op.Number}
 		if op.Number < 0 {
-			s.side, s.wanted = crdt.Down, -op.Number
+			s.side, s.needed = crdt.Down, -op.Number
 		}
 		if op.Sides&s.side == 0 {
 			continue
@@ -70,7 +70,7 @@ func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.
 		if left >= 0 {
 			continue
 		}
-		s.missing, s.after, s.bounds, s.scale = min(-left, s.wanted), a.Sum, a.bounds, d.collection.CRDT.At(op.Path).Scale
+		s.missing, s.newValue, s.bounds, s.scale = min(-left, s.needed), a.Sum, a.bounds, d.collection.CRDT.At(op.Path).Scale
 		s.holders = c.escrowHolders(&a, s.side)
 		c.p.needs.shortages = append(c.p.needs.shortages, s)
 	}
@@ -165,7 +165,7 @@ func (c constraintCheck) prepareBounds(w *Write) error {
 	if len(fields) == 0 {
 		return nil
 	}
-	if collection := changedBy(c.p.schema, w); collection != nil && !schema.IsCopy(w.Document) {
+	if collection := collectionChangedBy(c.p.schema, w); collection != nil && !schema.IsCopy(w.Document) {
 		if err := c.checkFieldsUnused(collection, fields); err != nil {
 			return err
 		}
@@ -184,15 +184,15 @@ func (c constraintCheck) prepareBounds(w *Write) error {
 	return nil
 }
 
-// changedBy returns the collection whose schema document a write changes, or nil for a new collection.
-func changedBy(s *schema.Schema, w *Write) *schema.Collection {
+// collectionChangedBy returns the collection whose schema document a write changes, or nil for a new collection.
+func collectionChangedBy(s *schema.Schema, w *Write) *schema.Collection {
 	collection, _ := s.Described(w.Collection, w.Key)
 	return collection
 }
 
 // isDeclared reports whether a field is already declared. A repeated declaration does not move its escrow.
 func (c constraintCheck) isDeclared(w *Write, field value.Path) bool {
-	collection := changedBy(c.p.schema, w)
+	collection := collectionChangedBy(c.p.schema, w)
 	return collection != nil && collection.Declared.At(field).Type != crdt.Register
 }
 

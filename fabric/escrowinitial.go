@@ -11,7 +11,7 @@ import (
 // can hold the same escrow. The wait is kept in memory and begins again after a restart.
 func (ps *Promises) confirmEscrow() (change SchemaChange) {
 	c := ps.core
-	known := map[schema.PendingEscrow]clock.Vector{}
+	stillPending := map[schema.PendingEscrow]clock.Vector{}
 	for _, coll := range c.pub.schema.WithUpkeep() {
 		var confirmed []schema.PendingEscrow
 		for _, p := range coll.PendingEscrow {
@@ -24,7 +24,7 @@ func (ps *Promises) confirmEscrow() (change SchemaChange) {
 			if !seen {
 				declaredAt = c.pub.vector
 			}
-			if known[id] = declaredAt; c.pub.stable.Dominates(declaredAt) {
+			if stillPending[id] = declaredAt; c.pub.stable.Dominates(declaredAt) {
 				confirmed = append(confirmed, p)
 			}
 		}
@@ -32,7 +32,7 @@ func (ps *Promises) confirmEscrow() (change SchemaChange) {
 			change = confirmEscrowChange(coll.Identity(), confirmed)
 		}
 	}
-	ps.pendingEscrow = known
+	ps.pendingEscrow = stillPending
 	return change
 }
 
@@ -52,7 +52,7 @@ func confirmEscrowChange(id schema.Identity, confirmed []schema.PendingEscrow) S
 			return nil, nil
 		}
 		doc := value.Object(value.Member{Name: "extra", Value: value.Object(extra...)})
-		// home names the collection of schema documents.
+		// The function home returns the name of the collection that holds schema documents.
 		return []Write{NewWrite(Update, home(current.Local), current.Key(), doc)}, nil
 	}
 }

@@ -13,18 +13,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Escrow (escrow.go) moves to the locations that use it. A location with too little writes an ownershipRequest that names the largest
-// holders, and each of them answers with an entry that transfers some. The request states the level that its location wants to
-// reach, not an amount, so the document shows whether it is satisfied and no location has to remember what it has granted.
+// Escrow, a location's share of a bounded counter (escrow.go), moves to the locations that use it. A location with too little
+// writes an ownershipRequest that names the largest holders, and each of them answers with an entry that transfers some. The
+// request states the total that its location wants to hold, not an increment, so the document shows whether it is satisfied and
+// no location has to remember what it has granted.
 
 // escrowRequest asks for more escrow of one bounded counter.
 type escrowRequest struct {
-	collection schema.Identity
-	key        string
-	path       value.Path
-	side       crdt.Sides
-	level      int64          // the escrow that the requester wants to hold
-	donors     []clock.Origin // the locations that are asked
+	collection   schema.Identity
+	key          string
+	path         value.Path
+	side         crdt.Sides
+	targetAmount int64          // the escrow that the requester wants to hold
+	donors       []clock.Origin // the locations that are asked
 }
 
 func (w *escrowRequest) value() value.Value {
@@ -33,7 +34,7 @@ func (w *escrowRequest) value() value.Value {
 		donors[i] = value.Uint(uint64(o))
 	}
 	return value.Array(value.String(w.collection.Name), value.Uint(uint64(w.collection.Generation)), value.String(w.key), value.String(w.path.String()),
-		value.Int(int64(w.side)), value.Int(w.level), value.Array(donors...))
+		value.Int(int64(w.side)), value.Int(w.targetAmount), value.Array(donors...))
 }
 
 // decodeEscrowRequests reads the escrow part of an ownership request, and skips malformed items.
@@ -48,7 +49,7 @@ func decodeEscrowRequests(doc value.Value) (out []escrowRequest) {
 		generation, _ := parts[1].Int64()
 		side, _ := parts[4].Int64()
 		w := escrowRequest{collection: schema.Identity{Name: parts[0].Str(), Generation: uint32(generation)}, key: parts[2].Str(), path: path, side: crdt.Sides(side)}
-		w.level, _ = parts[5].Int64()
+		w.targetAmount, _ = parts[5].Int64()
 		for _, o := range parts[6].Items() {
 			n, _ := o.Int64()
 			w.donors = append(w.donors, clock.Origin(n))
@@ -72,13 +73,13 @@ func (a *Acquisition) addEscrow(t *Prepared) (write bool) {
 		if s.outOfBounds() {
 			continue
 		}
-		w := escrowRequest{collection: s.doc.collection.Identity(), key: s.doc.key, path: s.path, side: s.side, level: s.wanted}
+		w := escrowRequest{collection: s.doc.collection.Identity(), key: s.doc.key, path: s.path, side: s.side, targetAmount: s.needed}
 		missing := s.missing
 		for n, h := range s.holders {
 			if missing <= 0 && n > a.Timeouts {
 				break
 			}
-			w.donors, missing = append(w.donors, h.at), missing-h.amount
+			w.donors, missing = append(w.donors, h.origin), missing-h.amount
 		}
 		at := slices.IndexFunc(a.escrow, func(o escrowRequest) bool { return o.sameCounter(&w) })
 		if at < 0 {
@@ -86,7 +87,7 @@ func (a *Acquisition) addEscrow(t *Prepared) (write bool) {
 			continue
 		}
 		old := &a.escrow[at]
-		write = write || old.level < w.level || slices.ContainsFunc(w.donors, func(o clock.Origin) bool { return !slices.Contains(old.donors, o) })
+		write = write || old.targetAmount < w.targetAmount || slices.ContainsFunc(w.donors, func(o clock.Origin) bool { return !slices.Contains(old.donors, o) })
 		*old = w
 	}
 	return write
@@ -109,7 +110,7 @@ func (a *Acquisition) escrowGranted(core *Core) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if c := accountOf(doc, collection, w.path); c.total(core, state.self, w.side) < w.level && c.bounds.Headroom(c.Sum, w.side) >= w.level {
+		if c := accountOf(doc, collection, w.path); c.total(core, state.self, w.side) < w.targetAmount && c.bounds.Headroom(c.Sum, w.side) >= w.targetAmount {
 			return false, nil
 		}
 	}
@@ -118,7 +119,7 @@ func (a *Acquisition) escrowGranted(core *Core) (bool, error) {
 
 // escrowHolder is the escrow of one location.
 type escrowHolder struct {
-	at     clock.Origin
+	origin clock.Origin
 	amount int64
 }
 
@@ -128,9 +129,9 @@ func (c constraintCheck) escrowHolders(a *escrowAccount, side crdt.Sides) (out [
 		if o = c.promises.owners.successor(o); o == c.p.seen.self || o == crdt.Pending.Origin || n == 0 {
 			return
 		}
-		at := slices.IndexFunc(out, func(h escrowHolder) bool { return h.at == o })
+		at := slices.IndexFunc(out, func(h escrowHolder) bool { return h.origin == o })
 		if at < 0 {
-			at, out = len(out), append(out, escrowHolder{at: o})
+			at, out = len(out), append(out, escrowHolder{origin: o})
 		}
 		out[at].amount += n
 	}
@@ -140,7 +141,7 @@ func (c constraintCheck) escrowHolders(a *escrowAccount, side crdt.Sides) (out [
 	}
 	out = slices.DeleteFunc(out, func(h escrowHolder) bool { return h.amount <= 0 })
 	slices.SortFunc(out, func(a, b escrowHolder) int {
-		return cmp.Or(cmp.Compare(b.amount, a.amount), cmp.Compare(a.at, b.at))
+		return cmp.Or(cmp.Compare(b.amount, a.amount), cmp.Compare(a.origin, b.origin))
 	})
 	return out
 }
@@ -171,8 +172,8 @@ func (g *escrowTransfer) grantEscrow(a *ownershipRequest) error {
 	self := g.p.seen.self
 	for i := range a.escrow {
 		w := &a.escrow[i]
-		if a.at == self {
-			g.reserved = append(g.reserved, escrowReservation{*w, w.level})
+		if a.requester == self {
+			g.reserved = append(g.reserved, escrowReservation{*w, w.targetAmount})
 			continue
 		}
 		collection, ok := g.p.schema.Identified(w.collection)
@@ -190,11 +191,11 @@ func (g *escrowTransfer) grantEscrow(a *ownershipRequest) error {
 				free -= g.reserved[i].amount
 			}
 		}
-		shortfall := w.level - account.total(g.Core, a.at, w.side)
+		shortfall := w.targetAmount - account.total(g.Core, a.requester, w.side)
 		if shortfall <= 0 || free <= 0 || account.bounds.Sides&w.side == 0 {
 			continue
 		}
-		op := crdt.Op{Kind: crdt.OpGive, Path: w.path, Number: min(free, max(shortfall, free/2)), Sides: w.side, To: a.at}
+		op := crdt.Op{Kind: crdt.OpGive, Path: w.path, Number: min(free, max(shortfall, free/2)), Sides: w.side, To: a.requester}
 		if _, err := d.doc.Merge(crdt.Pending, nil, op, nil); err != nil {
 			return fmt.Errorf("giving rights of %s/%s: %w", collection.Name, w.key, err)
 		}

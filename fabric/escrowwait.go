@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// requireEscrow is the prerequisite that this location has enough escrow for the transaction. Escrow is the amount by which a
-// location may change a bounded counter alone; errors and the manual call it "rights". A change that exceeds the
-// counter's bounds is refused only after this location has applied what the others had committed, because they may have made
-// room.
+// requireEscrow returns a function that acquires the escrow which the transaction lacks, or nil if it lacks none. Escrow is the
+// amount by which a location may change a bounded counter alone; errors and the manual call it "rights". A change that exceeds
+// the counter's bounds is refused only after this location has applied what the others had committed, because they may have
+// made room.
 func (p *commitPipeline) requireEscrow(t *Prepared, c *commitOptions) acquireFunc {
 	if len(t.needs.shortages) == 0 {
 		return nil
@@ -62,10 +62,10 @@ func joinLocations(locations []string) string {
 	return strings.Join(locations, ", ")
 }
 
-// widenAfter is how long a location waits for escrow before it asks more locations.
-const widenAfter = 500 * time.Millisecond
+// escrowRequestTimeout is how long a location waits for escrow before it asks more locations.
+const escrowRequestTimeout = 500 * time.Millisecond
 
-// awaitEscrow requests escrow and waits until enough has arrived, the counter has no room left for the change, or widenAfter has passed.
+// awaitEscrow requests escrow and waits until enough has arrived, the counter has no room left for the change, or escrowRequestTimeout has passed.
 // The caller then prepares the transaction again. Local commits on the same counter share a request, because one transfer usually
 // covers them all.
 func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commitOptions, s *escrowShortage) error {
@@ -75,15 +75,15 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 	}
 	left := c.escrowDeadline - now
 	if left <= 0 {
-		return s.unreachable(core)
+		return s.unreachableError(core)
 	}
 	for i := range t.needs.shortages {
-		p.outage().reachableFirst(t.needs.shortages[i].holders)
+		p.outage().sortReachableFirst(t.needs.shortages[i].holders)
 	}
 	wait, stop := p.cancelWhen(ctx, func() error { return p.outageError(ctx, func(o Outage) bool { return o.blocksEscrow(s) }) })
 	defer stop()
 	if wait.Err() != nil {
-		return s.unreachable(core).from(context.Cause(wait))
+		return s.unreachableError(core).from(context.Cause(wait))
 	}
 	if c.acquisition == nil && !core.promises.owners.hasLocalRequest(t) {
 		c.acquisition = &Acquisition{}
@@ -93,7 +93,7 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 			return err
 		}
 	}
-	timer := p.cfg.Env.Clock.Timer(min(widenAfter, left))
+	timer := p.cfg.Env.Clock.Timer(min(escrowRequestTimeout, left))
 	defer timer.Stop()
 	for {
 		wake := p.changed.wait()
@@ -111,7 +111,7 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 			}
 			return nil
 		case <-wait.Done():
-			return s.unreachable(core).from(context.Cause(wait))
+			return s.unreachableError(core).from(context.Cause(wait))
 		}
 	}
 }
@@ -126,8 +126,8 @@ func (s *escrowShortage) shouldRetry(core *Core, t *Prepared, a *Acquisition) (b
 	return !bytes.Equal(record, s.doc.old) || !core.promises.owners.hasLocalRequest(t), err
 }
 
-// unreachable returns the error that names the locations whose escrow did not arrive.
-func (s *escrowShortage) unreachable(core *Core) *Error {
+// unreachableError returns the error that names the locations whose escrow did not arrive.
+func (s *escrowShortage) unreachableError(core *Core) *Error {
 	if len(s.holders) == 0 {
 		return failure(RightsUnreachable, "nothing was written: %s has room, but its declaration has not reached every location yet, and nobody can use it until then", s.path).
 			in(s.doc.collection.Name, s.doc.key)
@@ -135,7 +135,7 @@ func (s *escrowShortage) unreachable(core *Core) *Error {
 	var at []string
 	members := core.state.Load().members
 	for _, h := range s.holders {
-		at = append(at, nameOf(members, h.at))
+		at = append(at, nameOf(members, h.origin))
 	}
 	return failure(RightsUnreachable, "nothing was written: %s has room, but the rights for this change are at %s, and did not arrive in time", s.path, joinLocations(at)).
 		in(s.doc.collection.Name, s.doc.key)
@@ -144,7 +144,7 @@ func (s *escrowShortage) unreachable(core *Core) *Error {
 // hasLocalRequest reports whether another waiting commit of this location has requested the escrow that t needs.
 func (o *ownershipTable) hasLocalRequest(t *Prepared) bool {
 	for _, request := range o.openRequests() {
-		if request.at != t.seen.self || !o.isLive(request.key) {
+		if request.requester != t.seen.self || !o.isLive(request.key) {
 			continue
 		}
 		for i := range t.needs.shortages {

@@ -95,7 +95,7 @@ func (p *Prepared) publishChanges(c *Core) {
 	for _, b := range batches {
 		if b.count > 0 {
 			batch := append(codec.AppendMessagesHead(nil, codec.Producer{}, b.count), b.data...)
-			p.addBatch(c, b.stream, p.spans.mark(batch, b.causes), b.count)
+			p.addBatch(c, b.stream, p.spans.attachTraces(batch, b.causes), b.count)
 		}
 	}
 }
@@ -147,8 +147,8 @@ func isEventStream(stream string) bool {
 	return events
 }
 
-// endEvents deletes a collection's event stream when it is replaced or turned off.
-func (ss *Streams) endEvents(before, after *schema.Collection, work *sequencer.Prepared) {
+// dropEventStream deletes a collection's event stream when it is replaced or turned off.
+func (ss *Streams) dropEventStream(before, after *schema.Collection, work *sequencer.Prepared) {
 	if before.EventStream == nil || after != nil && after.EventStream != nil && after.EventStream.Generation == before.EventStream.Generation {
 		return
 	}
@@ -164,8 +164,8 @@ const (
 	expiryRescanMs = 30_000 // how often a scan returns to documents that other locations must remove
 )
 
-// expiryEvents is the position of the scan for expired documents, by collection number. New entries sort after it.
-type expiryEvents struct {
+// expiryScan is the position of the scan for expired documents, by collection number. New entries sort after it.
+type expiryScan struct {
 	began int64 // wall ms
 	after map[uint32][]byte
 }
@@ -190,11 +190,11 @@ func (ss *Streams) ExpiryRemovals(wallMs int64) (writes []Write, more bool, err 
 		if err != nil {
 			return nil, false, err
 		}
-		for _, xkey := range keys {
+		for _, expiryKey := range keys {
 			if size >= c.limits.BatchBytes/removalBatchDivisor {
 				return writes, true, nil
 			}
-			key, removalBytes, stable, err := ss.expiryCandidate(coll, xkey)
+			key, removalBytes, stable, err := ss.expiryCandidate(coll, expiryKey)
 			if err != nil {
 				return nil, false, err
 			}
@@ -205,7 +205,7 @@ func (ss *Streams) ExpiryRemovals(wallMs int64) (writes []Write, more bool, err 
 			if removalBytes > 0 {
 				writes, size = append(writes, NewWrite(removeExpiredOp, coll.Name, key, value.Value{})), size+removalBytes
 			}
-			scan.after[coll.Number] = xkey
+			scan.after[coll.Number] = expiryKey
 		}
 		if left -= len(keys); left == 0 {
 			return writes, true, nil
@@ -237,9 +237,9 @@ func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int
 
 // expiryCandidate returns the key of an expired document, and its size if this location publishes the expiry. The removal must
 // wait until stable is true: until every location has all writes of the document.
-func (ss *Streams) expiryCandidate(coll *schema.Collection, xkey []byte) (key string, size int, stable bool, err error) {
+func (ss *Streams) expiryCandidate(coll *schema.Collection, expiryKey []byte) (key string, size int, stable bool, err error) {
 	c := ss.core
-	_, tail, _ := layout.Tail(xkey, 12) // after the collection number (4 bytes) and the expiry time (8)
+	_, tail, _ := layout.Tail(expiryKey, 12) // after the collection number (4 bytes) and the expiry time (8)
 	key = string(tail)
 	record, _, err := c.db.Get(c.keys.Document(nil, coll.Number, key))
 	if err != nil || record == nil || !publishesExpiry(&c.pub, coll, record) {
@@ -252,7 +252,7 @@ func (ss *Streams) expiryCandidate(coll *schema.Collection, xkey []byte) (key st
 	}
 	doc, err := codec.DecodeDocument(record)
 	if err != nil {
-		return key, 0, false, corrupt(xkey, err)
+		return key, 0, false, corrupt(expiryKey, err)
 	}
 	return key, len(record), doc.Stable(c.pub.foldable(coll)), nil
 }

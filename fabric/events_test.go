@@ -326,8 +326,8 @@ func TestEventsOnAndOff(t *testing.T) {
 	}
 	if week := 7 * 24 * time.Hour; f.SchemaUpdate(t.Context(), fabric.SetStream("docs:events", fabric.StreamChange{Retention: &week}, time.Now().UnixMilli())) != nil {
 		t.Error("the retention cannot be changed")
-	} else if in, _ := f.Collection("docs:events"); in.Stream.Kept() != week {
-		t.Errorf("the retention is %s", in.Stream.Kept())
+	} else if in, _ := f.Collection("docs:events"); in.Stream.EffectiveRetention() != week {
+		t.Errorf("the retention is %s", in.Stream.EffectiveRetention())
 	}
 	check(`update a {"n":1} -> {"n":2}`, `remove a {"n":2} -> `)
 	turn(false)
@@ -376,7 +376,7 @@ func TestRetentionLeavesEventsOff(t *testing.T) {
 	turn(true)
 	exchange(all)
 	for _, r := range all {
-		if in, there := stream(r); !there || in.Stream.Kept() != schema.DefaultRetention {
+		if in, there := stream(r); !there || in.Stream.EffectiveRetention() != schema.DefaultRetention {
 			t.Errorf("%s has not the stream with the retention of a new one: %+v", r.name, in)
 		}
 	}

@@ -4,7 +4,7 @@ package fabric
 func Unanswered(f *Fabric) int64 { return f.pipeline.delay.unanswered.Load() }
 
 // InTransit is the shortcut of Resume.
-var InTransit = inTransit
+var InTransit = isInTransit
 
 // HoldCommit counts one local commit as pending until answer is called.
 func HoldCommit(f *Fabric) (answer func()) {

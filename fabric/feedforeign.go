@@ -7,13 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 )
 
-// foreignCursor is the progress of a feed reader at the location where it read before. That location applied transactions in
-// another order and reported expiries at other times. So a transaction that the reader has seen is skipped only while no other
-// change of its documents was delivered here; otherwise the reader would keep an intermediate state.
+// foreignCursor is the progress that a feed reader made at another location before it moved here. That location applied
+// transactions in another order and reported expiries at other times. So a transaction that the reader has seen is skipped only
+// while no other change of its documents was delivered here; otherwise the reader would keep an intermediate state.
 type foreignCursor struct {
-	seen      clock.Vector
-	expired   int64               // Unix ms up to which expiries were delivered
-	delivered map[uint64]struct{} // documents and collections of which a change was delivered here
+	seen          clock.Vector
+	expiredUpToMs int64               // Unix ms up to which expiries were delivered
+	delivered     map[uint64]struct{} // documents and collections of which a change was delivered here
 }
 
 const (
@@ -27,7 +27,7 @@ func newForeignCursor(seen clock.Vector, expired int64) *foreignCursor {
 	if expired == 0 { // tokens of earlier versions lack this time
 		expired = seen.Newest().Millis()
 	}
-	return &foreignCursor{seen: seen, expired: expired - expiryOverlapMs, delivered: map[uint64]struct{}{}}
+	return &foreignCursor{seen: seen, expiredUpToMs: expired - expiryOverlapMs, delivered: map[uint64]struct{}{}}
 }
 
 // deliveredKey identifies a document in foreignCursor.delivered, or the collection if key is empty.
@@ -36,7 +36,7 @@ func deliveredKey(collection, key string) uint64 { return guard([]byte(collectio
 // canSkip reports whether the reader already has a transaction that was recorded at a time in Unix milliseconds. If a document
 // bears a stamp that the reader has not seen, the transaction merged differently here and must be delivered.
 func (e *foreignCursor) canSkip(t *changelog.Transaction, recordedAt int64) bool {
-	if t.Stamp.IsZero() && recordedAt > e.expired || !e.seen.Covers(t.Stamp) {
+	if t.Stamp.IsZero() && recordedAt > e.expiredUpToMs || !e.seen.Covers(t.Stamp) {
 		return false
 	}
 	return !slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool {

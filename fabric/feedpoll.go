@@ -37,16 +37,16 @@ func (f *Feed) wait(ctx context.Context, changed <-chan struct{}) error {
 	}
 }
 
-// Over returns a channel that is closed when the feed will get nothing more. Wait returns the reason once everything has been read.
-func (f *Feed) Over() <-chan struct{} { return f.core.retired.done }
+// Done returns a channel that is closed when the feed will get nothing more. Wait returns the reason once everything has been read.
+func (f *Feed) Done() <-chan struct{} { return f.core.retired.done }
 
-// Place returns the token after everything that was read. Call it after Poll has found nothing.
-func (f *Feed) Place() Token {
+// ResumeToken returns the token after everything that was read. Call it after Poll has found nothing.
+func (f *Feed) ResumeToken() Token {
 	return Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired}
 }
 
-// Read returns the local number of the newest group commit that the feed has read completely.
-func (f *Feed) Read() uint64 {
+// LastOrder returns the local number of the newest group commit that the feed has read completely.
+func (f *Feed) LastOrder() uint64 {
 	if f.record != nil {
 		return f.order - 1
 	}

@@ -24,14 +24,14 @@ type followedBatch struct {
 	err      error // the first record that could not be decoded
 	reload   bool  // the fabric is created, replaced or deleted, so the other fields do not count
 
-	heads   []*sequencer.Head // shared with the core until logged is set
-	logged  bool              // the batch has log entries
-	remote  bool              // some entries are from other locations, and are not marks (see isMark)
-	ahead   bool              // the next value of published.ahead
-	records []changelog.Record
+	heads            []*sequencer.Head // shared with the core until hasEntries is set
+	hasEntries       bool              // the batch has log entries
+	hasRemoteEntries bool              // some entries are from other locations, and are not marks (see isMark)
+	ahead            bool              // the next value of published.ahead: entries of other locations were applied after the last local one
+	records          []changelog.Record
 
-	states    []kv.Operation    // on the state records that a core keeps in memory
-	owners    []kv.Operation    // on OwnersCollection
+	stateOps  []kv.Operation    // changes to the state records that a core keeps in memory
+	ownerOps  []kv.Operation    // changes to OwnersCollection
 	redefined []schema.Identity // collections whose schema document or index state changes
 }
 
@@ -67,7 +67,7 @@ func (b *followedBatch) add(op kv.Operation) {
 			b.reload = true
 		case layout.StateHead, layout.StateMembers, layout.StateCollection, layout.StateIndex, layout.StateStable,
 			layout.StateWatermark, layout.StateStrippable, layout.StateCells:
-			b.states = append(b.states, cloneOperation(op))
+			b.stateOps = append(b.stateOps, cloneOperation(op))
 		}
 	}
 	if err != nil && b.err == nil {
@@ -78,7 +78,7 @@ func (b *followedBatch) add(op kv.Operation) {
 func (b *followedBatch) addDocument(op kv.Operation, collection uint32, key []byte) {
 	if collection >= schema.FirstNumber {
 		if space := b.core.promises.owners.space; space != nil && bytes.HasPrefix(op.Key, space) {
-			b.owners = append(b.owners, cloneOperation(op))
+			b.ownerOps = append(b.ownerOps, cloneOperation(op))
 		}
 	} else if holder, ok := b.core.schema.Numbered(collection); ok {
 		if id, ok := schema.IdentityOf(holder.Name, string(key)); ok {
@@ -97,8 +97,8 @@ func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byt
 	if err != nil {
 		return err
 	}
-	if !b.logged {
-		b.logged, b.heads = true, slices.Clone(b.heads)
+	if !b.hasEntries {
+		b.hasEntries, b.heads = true, slices.Clone(b.heads)
 	}
 	i, found := slices.BinarySearchFunc(b.heads, origin, func(h *sequencer.Head, o clock.Origin) int { return cmp.Compare(h.Origin, o) })
 	if !found {
@@ -108,7 +108,7 @@ func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byt
 	if origin == b.core.pub.self {
 		b.ahead = false
 	} else if !isMark(e.Body) {
-		b.ahead, b.remote = true, true
+		b.ahead, b.hasRemoteEntries = true, true
 	}
 	return nil
 }
@@ -128,14 +128,14 @@ func (b *followedBatch) updateCore() error {
 		return b.err
 	}
 	c, renumbered := b.core, false
-	for _, op := range b.states {
+	for _, op := range b.stateOps {
 		name := op.Key[layout.PrefixLen+1]
 		renumbered = renumbered || name == layout.StateCollection || name == layout.StateIndex
 		if err := b.updateState(name, op); err != nil {
 			return err
 		}
 	}
-	for _, op := range b.owners {
+	for _, op := range b.ownerOps {
 		c.promises.owners.observe(op.Key, op.Value)
 	}
 	if !renumbered && len(b.redefined) == 0 {

@@ -23,8 +23,8 @@ type follower struct {
 	reading sync.RWMutex
 	ended   error // why the core no longer follows; either lock allows reading it
 
-	// remote counts the loads and the batches with entries of other locations. marked is its value before the last Config.Mark.
-	remote, marked atomic.Uint64
+	// remoteBatches counts the loads and the batches with entries of other locations. markedBatches is its value before the last Config.Mark.
+	remoteBatches, markedBatches atomic.Uint64
 }
 
 // load reads a core from the store. Its commit numbers continue from resume.
@@ -36,7 +36,7 @@ func (fl *follower) load(resume uint64) (*Core, error) {
 		return nil, err
 	}
 	core.follower, core.promises.fabric, core.streams.fabric = fl, fl.fabric, fl.fabric
-	fl.remote.Add(1)
+	fl.remoteBatches.Add(1)
 	return core, nil
 }
 
@@ -64,10 +64,10 @@ func (fl *follower) advance(b *followedBatch) error {
 	if err := b.updateCore(); err != nil {
 		return err
 	}
-	if b.remote {
-		fl.remote.Add(1)
+	if b.hasRemoteEntries {
+		fl.remoteBatches.Add(1)
 	}
-	if b.logged {
+	if b.hasEntries {
 		fl.fabric.pipeline.markActive()
 	}
 	b.publish()
@@ -82,8 +82,8 @@ func (fl *follower) emptyBatch(core *Core) *followedBatch {
 	return &followedBatch{follower: fl, core: core, heads: core.durable.Load().heads, ahead: core.pub.ahead}
 }
 
-// announce wakes the readers that wait for a batch, or fails the fabric if the batch could not be applied. No lock is held.
-func (fl *follower) announce(err error) {
+// notifyApplied wakes the readers that wait for a batch, or fails the fabric if the batch could not be applied. No lock is held.
+func (fl *follower) notifyApplied(err error) {
 	if err != nil {
 		fl.fabric.pipeline.fail(fmt.Errorf("following %s: %w", fl.fabric, err))
 		return
@@ -95,8 +95,8 @@ func (fl *follower) announce(err error) {
 	}
 }
 
-// end fails later reads and empties the observers' caches, because the store goes on changing. The caller holds both locks.
-func (fl *follower) end(reason error) {
+// stop fails later reads and empties the observers' caches, because the store goes on changing. The caller holds both locks.
+func (fl *follower) stop(reason error) {
 	fl.ended = reason
 	core := fl.fabric.Core()
 	core.held.Shut()
@@ -109,12 +109,12 @@ func (fl *follower) close() {
 	p.betweenGroups(func(*Core) {
 		fl.reading.Lock()
 		defer fl.reading.Unlock()
-		fl.end(p.gate.closed())
+		fl.stop(p.gate.closed())
 	})
 	fl.set.remove(fl)
 }
 
-// refusal is the error of every write.
+// refusal returns the error with which every write fails.
 func (fl *follower) refusal() error {
 	return failure(ReadOnly, "%s runs on another machine of this location, and nothing was written: repeat the request", fl.fabric)
 }
@@ -138,8 +138,8 @@ func (fl *follower) view(wallMs int64) *View {
 // That machine writes none if only marks have arrived, which a freshly loaded core cannot know. So one successful call is enough
 // until further entries arrive.
 func (fl *follower) mark(ctx context.Context) error {
-	remote := fl.remote.Load()
-	if fl.marked.Load() == remote {
+	remote := fl.remoteBatches.Load()
+	if fl.markedBatches.Load() == remote {
 		return nil
 	}
 	if fl.fabric.cfg.Mark == nil {
@@ -147,7 +147,7 @@ func (fl *follower) mark(ctx context.Context) error {
 	}
 	err := fl.fabric.cfg.Mark(ctx)
 	if err == nil {
-		fl.marked.Store(remote)
+		fl.markedBatches.Store(remote)
 	}
 	return err
 }

@@ -97,7 +97,7 @@ func (fs *Followers) Apply(batch iter.Seq[kv.Operation], apply func() error) err
 			b.follower.skip(b.core)
 		}
 		if b.err != nil {
-			b.follower.end(failure(Failed, "this machine cannot follow %s; its log says why", b.follower.fabric).from(b.err))
+			b.follower.stop(failure(Failed, "this machine cannot follow %s; its log says why", b.follower.fabric).from(b.err))
 		}
 		b.core.held.End()
 		b.follower.reading.Unlock()
@@ -106,7 +106,7 @@ func (fs *Followers) Apply(batch iter.Seq[kv.Operation], apply func() error) err
 	}
 	fs.mu.Unlock()
 	for _, b := range parts {
-		b.follower.announce(b.err)
+		b.follower.notifyApplied(b.err)
 	}
 	return err
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Frontier returns a compact substitute for a session's vector: the durable entries here that are not stable and on which no other entry depends.
-// Entries are applied in causal order, so a location that has these has everything that is here.
-// The result may include entries that the session has not seen. A vector that this location does not cover is returned unchanged.
+// Frontier returns a short vector that a session can carry in place of seen, its version vector. It lists only the heads of
+// this location's causal history: the durable entries on which no other entry depends, without those that every location
+// already has. Entries are applied in causal order, so a location that has the heads has everything that is here. The result
+// may include entries that the session has not seen. If this location lacks a part of seen, Frontier returns seen unchanged.
 func (c *Core) Frontier(seen clock.Vector) clock.Vector {
 	d := c.durable.Load()
 	if !withClosed(d.vector, d.members, true).Dominates(seen) {
@@ -35,11 +36,14 @@ func (c *Core) Frontier(seen clock.Vector) clock.Vector {
 	return out
 }
 
-// minFrontierMembers is the number of members from which sessions may carry a frontier instead of a whole vector.
-const minFrontierMembers = 25
+// minMembersForFrontierTokens is the smallest number of locations in a fabric at which session tokens may hold the result of
+// Frontier. In smaller fabrics they hold the whole version vector.
+const minMembersForFrontierTokens = 25
 
-// mayBeLost reports whether a session may be told that an entry which it has seen is lost. With a frontier, the entry also
-// stands for its dependencies, which may still be in transit until the watermark (Fabric.Watermark) has passed the entry.
-func mayBeLost(members member.Table, row clock.Row, watermark clock.Time) bool {
-	return len(members.Members()) < minFrontierMembers || row.Time <= watermark
+// canReportLoss reports whether a session can stop waiting and be told that the entry in row, which it has seen, is lost. In a
+// small fabric it can at once, because its token lists every dependency separately. In a large one the token may hold a
+// frontier, where the entry also stands for its dependencies. Those may still arrive until Fabric.Watermark has passed the
+// entry.
+func canReportLoss(members member.Table, row clock.Row, watermark clock.Time) bool {
+	return len(members.Members()) < minMembersForFrontierTokens || row.Time <= watermark
 }

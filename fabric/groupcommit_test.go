@@ -20,10 +20,10 @@ func TestGroupsGather(t *testing.T) {
 		{"all callers", 20, 20, 0, true},
 		{"less than half of many", 48, 23, 0, false},
 		{"half of many", 48, 24, 0, true},
-		{"enough of very many", 500, 2 * fullGroup, 0, true},
+		{"enough of very many", 500, 2 * fullGroupSize, 0, true},
 	} {
-		g := groupCommitDelay{busy: c.busy}
-		if got := g.enough(c.queued, c.since); got != c.enough {
+		g := groupCommitDelay{peakCallers: c.busy}
+		if got := g.shouldStart(c.queued, c.since); got != c.enough {
 			t.Errorf("%s: the group begins: %v", c.name, got)
 		}
 	}
@@ -37,15 +37,15 @@ func TestGatheringRemembersCallers(t *testing.T) {
 	monotonic := func() time.Duration { now += time.Second; return now }
 	q := requestQueue{list: make([]*request, 12)}
 	g.unanswered.Store(30)
-	if g.wait(&q, monotonic); g.busy != 42 {
-		t.Fatalf("%d callers are taken to be busy, not 42", g.busy)
+	if g.wait(&q, monotonic); g.peakCallers != 42 {
+		t.Fatalf("%d callers are taken to be busy, not 42", g.peakCallers)
 	}
 	g.unanswered.Store(0)
 	q.list = q.list[:1]
 	for range 200 {
 		g.wait(&q, monotonic)
 	}
-	if g.busy != 1 {
-		t.Errorf("%d callers are taken to be busy, not 1", g.busy)
+	if g.peakCallers != 1 {
+		t.Errorf("%d callers are taken to be busy, not 1", g.peakCallers)
 	}
 }

@@ -76,7 +76,7 @@ func (ps *Promises) CountHomes(coll *Collection) (Homes, error) {
 	for _, a := range ps.owners.openRequests() {
 		for _, name := range a.resources {
 			if t, ok := parseResource(v.state.schema, name); ok && t.collection.Number == coll.Number && t.kind != uniqueValueRight {
-				out.Waiting[a.at]++
+				out.Waiting[a.requester]++
 			}
 		}
 	}

@@ -25,8 +25,8 @@ const (
 	PromisePending Code = "promise-pending" // not every location knows the declaration yet
 )
 
-// Increase is the state of an increasing field of a document.
-type Increase struct {
+// IncreasingState is the state of an increasing field of a document.
+type IncreasingState struct {
 	Field  string
 	Sealed clock.Time // the time of the earliest seal that is known here, 0 for none
 	// Final means that the value is the same at every location and cannot change.
@@ -64,7 +64,7 @@ func checkStillIncreasing(current, next *schema.Promises) error {
 // seal closes the increasing field that the write names as {"field": ...}. An empty name selects the only one.
 func (d *writing) seal(p *Prepared, w *Write, r pendingResult) *Error {
 	name, _ := w.Document.Get("field")
-	path, bad := sealable(d.collection, name.Str())
+	path, bad := pathToSeal(d.collection, name.Str())
 	if bad != nil {
 		return bad.in(w.Collection, w.Key)
 	}
@@ -73,12 +73,12 @@ func (d *writing) seal(p *Prepared, w *Write, r pendingResult) *Error {
 	return nil
 }
 
-// sealable returns the path of the field to seal. Every location must know the field as increasing, or one could still write it
+// pathToSeal returns the path of the field to seal. Every location must know the field as increasing, or one could still write it
 // freely.
-func sealable(collection *schema.Collection, name string) (value.Path, *Error) {
+func pathToSeal(collection *schema.Collection, name string) (value.Path, *Error) {
 	field, path, found := collection.IncreasingField(name)
 	if !found {
-		return nil, notIncreasing(collection, name)
+		return nil, notIncreasingError(collection, name)
 	}
 	if !collection.Active(schema.NameOf(schema.Increasing, field)) {
 		return nil, failure(PromisePending, "a location may not know yet that %s only increases", field)
@@ -86,7 +86,7 @@ func sealable(collection *schema.Collection, name string) (value.Path, *Error) {
 	return path, nil
 }
 
-func notIncreasing(collection *schema.Collection, name string) *Error {
+func notIncreasingError(collection *schema.Collection, name string) *Error {
 	if name == "" {
 		return failure(BadArgument, "name the field: %d fields of the collection are declared as increasing", len(collection.Promises.Increasing))
 	}
@@ -118,7 +118,7 @@ func (d *writing) inexpressible(err error) *Error {
 		}
 	}
 	if sealed != nil || errors.As(err, &sealed) {
-		e := failure(Sealed, "%s, since %s", sealed.Path, wallText(sealed.At))
+		e := failure(Sealed, "%s, since %s", sealed.Path, formatWallTime(sealed.At))
 		e.Present, _ = d.oldValue.At(sealed.Path)
 		return e.in(d.collection.Name, d.key).from(err)
 	}
@@ -133,20 +133,20 @@ func (d *writing) inexpressible(err error) *Error {
 	return failure(NotExpressible, "%v", err).in(d.collection.Name, d.key).from(err)
 }
 
-func wallText(t clock.Time) string {
+func formatWallTime(t clock.Time) string {
 	return time.UnixMilli(t.Millis()).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
 // Increase returns the state of an increasing field. An empty name selects the only one.
-func (v *View) Increase(collection, key, name string) (Increase, error) {
-	var out Increase
+func (v *View) Increase(collection, key, name string) (IncreasingState, error) {
+	var out IncreasingState
 	c, err := v.collection(collection)
 	if err != nil {
 		return out, err
 	}
 	field, path, found := c.IncreasingField(name)
 	if !found {
-		return out, notIncreasing(c, name).in(collection, key)
+		return out, notIncreasingError(c, name).in(collection, key)
 	}
 	record, found, err := v.reader.Get(v.core.keys.Document(nil, c.Number, key))
 	if err != nil {
@@ -160,7 +160,7 @@ func (v *View) Increase(collection, key, name string) (Increase, error) {
 		return out, corrupt([]byte(collection+"/"+key), err)
 	}
 	out.Field = field
-	view := doc.HiddenView(c.CRDT) // the record says whether the document is there
+	view := doc.HiddenView(c.CRDT) // the record has already shown that the document is visible
 	out.Value, out.Present = view.At(path)
 	if seal, sealed := doc.Sealed(path); sealed {
 		// v.state is no newer than the view's snapshot, so the snapshot has the writes of all locations up to v.state.watermark.
@@ -180,7 +180,7 @@ func (ps *Promises) Seal(ctx context.Context, collection, key, field string) (Re
 
 // AwaitIncrease returns the durable state of an increasing field. With final it waits until the value of a sealed field is
 // final; it does not wait for a seal.
-func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field string, final bool) (Increase, error) {
+func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field string, final bool) (IncreasingState, error) {
 	f := ps.fabric
 	for {
 		wake := f.pipeline.changed.wait()

@@ -57,7 +57,7 @@ func (a *auction) learn() {
 	}
 }
 
-func (a *auction) state(r *replica) fabric.Increase {
+func (a *auction) state(r *replica) fabric.IncreasingState {
 	a.t.Helper()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()

@@ -15,9 +15,9 @@ import (
 
 // The limits of one round of an index build, during which commits wait.
 const (
-	buildRoundDocuments = 1024
-	buildRoundEntries   = 4096
-	buildRoundBytes     = 1 << 20
+	maxBuildRoundDocuments = 1024
+	maxBuildRoundEntries   = 4096
+	maxBuildRoundBytes     = 1 << 20
 )
 
 // indexBuild adds the index entries of existing documents to a commit.
@@ -35,7 +35,7 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 	}
 	defer func() { _ = it.Close() }()
 	// Rounds grow with the documents already indexed: only a long build gains enough to justify delaying commits longer.
-	limit := from.documents + min(max(from.documents/16, upkeepChunk), buildRoundDocuments)
+	limit := from.documents + min(max(from.documents/16, upkeepChunk), maxBuildRoundDocuments)
 	to := filling{documents: from.documents}
 	for size := 0; to.next == nil && it.Next(); {
 		record, changed := b.core.overlay[string(it.Key())]
@@ -46,7 +46,7 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 			return from, err
 		}
 		to.documents++
-		if size += len(record); to.documents == limit || size >= buildRoundBytes || len(b.work.Puts) >= buildRoundEntries {
+		if size += len(record); to.documents == limit || size >= maxBuildRoundBytes || len(b.work.Puts) >= maxBuildRoundEntries {
 			to.next = append(bytes.Clone(it.Key()), 0)
 		}
 	}

@@ -14,7 +14,7 @@ func TestInOrderNeverAnswersWhatLacksSomething(t *testing.T) {
 	r := &request{prepare: func(*Core, int64, bool) (*Prepared, error) {
 		return &Prepared{needs: ownershipNeeds{missing: make([]neededResource, 1)}}, nil
 	}}
-	if stamp, err := r.inOrder(nil, 0); !errors.Is(err, sequencer.ErrStale) {
+	if stamp, err := r.prepareAndSequence(nil, 0); !errors.Is(err, sequencer.ErrStale) {
 		t.Errorf("%s, %v, want it to be stale", stamp, err)
 	}
 }

@@ -117,7 +117,7 @@ func (t *Transaction) generateStrongKeys(f *Fabric) {
 		if coll, ok := f.Collection(w.Collection); !ok || !coll.Promises.Strong() {
 			continue
 		}
-		if _, named := w.Document.Get("_key"); named {
+		if _, hasKey := w.Document.Get("_key"); hasKey {
 			continue
 		}
 		if !cloned {

@@ -55,7 +55,8 @@ func (ss *Streams) EachRecordKey(v *View, from, to string, visit func(key string
 	return it.Err()
 }
 
-// Numbering identifies the numbers that the batches of a stream have here. It changes when a snapshot is installed.
+// Numbering returns the epoch of a stream's local batch numbers. Installing a snapshot renumbers the batches of replicated
+// streams, and so changes it.
 func (ss *Streams) Numbering(stream *Collection) uint32 {
 	if stream.Local {
 		return 0
@@ -63,8 +64,9 @@ func (ss *Streams) Numbering(stream *Collection) uint32 {
 	return ss.core.line
 }
 
-// HoldKey returns the key of a hold: a record that keeps retention from deleting batch number and all later ones, as a stored position does.
-// identity is the text of the stream's Identity. Holds sort by number, so retention reads only two of them, however many there are.
+// HoldKey returns the key of a hold: a record that keeps retention from deleting the batch with the given number and all later
+// ones, as a stored position does. identity is the text of the stream's Identity. Holds sort by number, so retention reads only
+// two of them, however many there are.
 func HoldKey(identity string, numbering uint32, number uint64, owner string) string {
 	return holdPrefix(identity) + string(layout.Long(layout.Number(nil, numbering), number)) + owner
 }
@@ -72,8 +74,8 @@ func HoldKey(identity string, numbering uint32, number uint64, owner string) str
 func holdPrefix(identity string) string { return "\x00" + identity + "\x00" }
 
 // firstHeld returns the number of the first batch that a hold keeps. A hold from an earlier Numbering keeps all batches.
-func (ss *Streams) firstHeld(in *schema.Collection) (uint64, error) {
-	space := recordKey(ss.core.keys, holdPrefix(in.Identity().Text()))
+func (ss *Streams) firstHeld(stream *schema.Collection) (uint64, error) {
+	space := recordKey(ss.core.keys, holdPrefix(stream.Identity().Text()))
 	it, err := ss.core.db.Scan(space, layout.End(space))
 	if err != nil {
 		return 0, err
@@ -88,7 +90,7 @@ func (ss *Streams) firstHeld(in *schema.Collection) (uint64, error) {
 		if len(hold) < 12 { // the numbering (4 bytes) and the batch number (8)
 			return 0, fmt.Errorf("the hold %x is too short: %w", it.Key(), kv.ErrCorrupt)
 		}
-		if binary.BigEndian.Uint32(hold) != ss.Numbering(in) {
+		if binary.BigEndian.Uint32(hold) != ss.Numbering(stream) {
 			return 0, nil
 		}
 		first = min(first, binary.BigEndian.Uint64(hold[4:]))

@@ -39,7 +39,7 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 		if n%1024 == 0 && ctx.Err() != nil {
 			return nil, timedOut(ctx, "this location keeps many conflicts, and not all were looked at")
 		}
-		if !conflictConcerns(it.Value(), collection, key) {
+		if !isConflictAbout(it.Value(), collection, key) {
 			continue
 		}
 		r, err := decodeConflict(it.Value())
@@ -55,9 +55,9 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 	return out[:min(len(out), maxLostWrites)], it.Err()
 }
 
-// conflictConcerns reports whether a conflict record is about a document, without decoding its values. A damaged record
+// isConflictAbout reports whether a conflict record is about a document, without decoding its values. A damaged record
 // matches, so that the damage is reported.
-func conflictConcerns(record []byte, collection, key string) bool {
+func isConflictAbout(record []byte, collection, key string) bool {
 	_, r := openConflict(record)
 	r.Uvarint()
 	recordCollection, recordKey := r.String(), r.String()

@@ -15,8 +15,8 @@ import (
 type Move struct{ From, To string }
 
 const (
-	movedPrefix    = "_moved"
-	movedNameBytes = 64 // the longest name that the API accepts
+	movedPrefix       = "_moved"
+	maxMovedNameBytes = 64 // the longest name that the API accepts
 )
 
 // MoveCollections renames the collections for which selected returns true, in one replicated commit. Documents, indexes and
@@ -46,7 +46,7 @@ func (f *Fabric) MoveCollections(ctx context.Context, selected func(*View, *Coll
 			}
 			move := Move{From: c.Name, To: movedName(s, c.Name, moves)}
 			extra := value.Object(value.Member{Name: schema.ExtraMovedTo, Value: value.String(move.To)})
-			// home names the collection of schema documents.
+			// The function home returns the name of the collection that holds schema documents.
 			writes = append(writes, NewWrite(Update, home(c.Local), c.Key(), value.Object(value.Member{Name: "extra", Value: extra})))
 			moves = append(moves, move)
 		}
@@ -60,7 +60,7 @@ func (f *Fabric) MoveCollections(ctx context.Context, selected func(*View, *Coll
 func movedName(s *schema.Schema, from string, planned []Move) string {
 	base := movedPrefix + "_" + strings.TrimPrefix(from, "_")
 	for n, suffix := 2, ""; ; n, suffix = n+1, strconv.Itoa(n) {
-		to := base[:min(len(base), movedNameBytes-len(suffix))] + suffix
+		to := base[:min(len(base), maxMovedNameBytes-len(suffix))] + suffix
 		c, taken := s.Collection(to)
 		if (!taken || c.MovedFrom == from) && !slices.ContainsFunc(planned, func(m Move) bool { return m.To == to && m.From != from }) {
 			return to

@@ -63,14 +63,14 @@ func (o *Observers) notify(r *changelog.Record) {
 	}
 }
 
-// wake signals the watches that a durable group concerns. A nil record concerns all.
+// wake signals the watches whose collection a durable group has changed. A nil record or a new schema signals all of them.
 func (o *Observers) wake(r *changelog.Record, current *schema.Schema) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := r == nil || current != o.schema
 	o.schema = current
 	for _, w := range o.watches {
-		if all || w.concerns(r) {
+		if all || w.isAffectedBy(r) {
 			select {
 			case w.wake <- struct{}{}:
 			default:
@@ -79,7 +79,7 @@ func (o *Observers) wake(r *changelog.Record, current *schema.Schema) {
 	}
 }
 
-func (w *collectionWatch) concerns(r *changelog.Record) bool {
+func (w *collectionWatch) isAffectedBy(r *changelog.Record) bool {
 	for i := range r.Transactions {
 		changes := r.Transactions[i].Changes
 		for j := range changes {

@@ -26,10 +26,10 @@ import (
 type OrderedReader struct {
 	core       func() *Core // changes when a snapshot is installed
 	collection string       // "" for all
-	at         clock.Stamp  // everything up to this stamp is delivered
-	opened     string
-	ready      []orderedEntry
-	states     *tailIndex // nil unless IncludeStates was called
+	position   clock.Stamp  // everything up to this stamp is delivered
+	startToken string
+	ready      []orderedEntry // entries that are read and not yet delivered
+	states     *tailIndex     // nil unless IncludeStates was called
 }
 
 // OrderedFeed is an OrderedReader that can block until the next transaction is ready.
@@ -54,36 +54,36 @@ type Operation struct {
 }
 
 const (
-	orderedToken = "stable-" // a token is this prefix and a stamp
-	lastOrigin   = clock.Origin(math.MaxUint32)
+	orderedTokenPrefix = "stable-" // a token is this prefix and a stamp
+	maxOrigin          = clock.Origin(math.MaxUint32)
 
-	orderedEntries = 256     // the most entries that are read at once
-	orderedBytes   = 4 << 20 // the same limit in bytes, which the last entry may exceed
+	maxOrderedEntries = 256     // the most entries that are read at once
+	maxOrderedBytes   = 4 << 20 // the same limit in bytes, which the last entry may exceed
 )
 
 // NewOrderedFeed opens an ordered feed of one collection, or of all (""). since is "start", "now", "", or a token from an ordered
 // feed at any location.
 func NewOrderedFeed(f *Fabric, since, collection string) (*OrderedFeed, error) {
-	feed, err := ordered(f.Core, since, collection)
+	feed, err := openOrderedReader(f.Core, since, collection)
 	return &OrderedFeed{feed, f}, err
 }
 
 // NewOrderedReader is NewOrderedFeed for callers that poll.
 func NewOrderedReader(c *Core, since, collection string) (*OrderedReader, error) {
-	return ordered(func() *Core { return c }, since, collection)
+	return openOrderedReader(func() *Core { return c }, since, collection)
 }
 
-func ordered(currentCore func() *Core, since, collection string) (*OrderedReader, error) {
+func openOrderedReader(currentCore func() *Core, since, collection string) (*OrderedReader, error) {
 	core := logMerger{currentCore()}
 	out := &OrderedReader{core: currentCore, collection: collection}
-	switch text, ordered := strings.CutPrefix(since, orderedToken); {
+	switch text, isOrderedToken := strings.CutPrefix(since, orderedTokenPrefix); {
 	case since == "" || since == "now":
-		out.at = core.orderedNow()
+		out.position = core.currentPosition()
 	case since == "start":
 		for _, row := range core.trimmedVector() {
-			out.at = later(out.at, clock.Stamp{Time: row.Time, Origin: row.Origin})
+			out.position = maxStamp(out.position, clock.Stamp{Time: row.Time, Origin: row.Origin})
 		}
-	case !ordered:
+	case !isOrderedToken:
 		if _, err := ParseToken(since); err == nil {
 			return nil, failure(BadArgument, "the token %.20q is of a feed with another order: at the consistency stable use start, now, or a token of a feed at that level", since)
 		}
@@ -93,18 +93,18 @@ func ordered(currentCore func() *Core, since, collection string) (*OrderedReader
 		if err != nil {
 			return nil, failure(BadArgument, "%.60q is not a feed token: %v", since, err)
 		}
-		out.at = at
+		out.position = at
 	}
-	if core.trimmedAfter(out.at) {
+	if core.trimmedAfter(out.position) {
 		return nil, historyGone()
 	}
-	out.opened = out.Token()
+	out.startToken = out.Token()
 	return out, nil
 }
 
-// orderedNow returns a position before which no entry can still arrive. After a start the watermark is unknown; the position then
+// currentPosition returns a position before which no entry can still arrive. After a start the watermark is unknown; the position then
 // follows from the logs: a member's next entry is later than its last one here, and no earlier than its join.
-func (c logMerger) orderedNow() clock.Stamp {
+func (c logMerger) currentPosition() clock.Stamp {
 	state, durable := c.state.Load(), c.durable.Load()
 	lowest := clock.MaxTime
 	for _, m := range durable.members.Counted() {
@@ -113,14 +113,14 @@ func (c logMerger) orderedNow() clock.Stamp {
 	if lowest == clock.MaxTime {
 		lowest = 0
 	}
-	at := clock.Stamp{Time: max(state.watermark, lowest), Origin: lastOrigin}
+	at := clock.Stamp{Time: max(state.watermark, lowest), Origin: maxOrigin}
 	for _, row := range c.trimmedVector() {
-		at = later(at, clock.Stamp{Time: row.Time, Origin: row.Origin})
+		at = maxStamp(at, clock.Stamp{Time: row.Time, Origin: row.Origin})
 	}
 	return at
 }
 
-func later(a, b clock.Stamp) clock.Stamp {
+func maxStamp(a, b clock.Stamp) clock.Stamp {
 	if a.Less(b) {
 		return b
 	}
@@ -133,21 +133,21 @@ func (c logMerger) trimmedAfter(at clock.Stamp) bool {
 }
 
 // Opened returns the token at which the feed began.
-func (f *OrderedReader) Opened() string { return f.opened }
+func (f *OrderedReader) Opened() string { return f.startToken }
 
 // Token returns the position after all delivered and skipped transactions. It is valid at every location.
-func (f *OrderedReader) Token() string { return orderedToken + f.at.String() }
+func (f *OrderedReader) Token() string { return orderedTokenPrefix + f.position.String() }
 
 // Poll returns the next transaction that changed one of the feed's collections, if one can be delivered now.
 func (f *OrderedReader) Poll() (m Message, found bool, err error) {
 	for {
 		for len(f.ready) > 0 {
 			e := f.ready[0]
-			changes, err := logMerger{f.core()}.orderedChanges(&e, f.collection)
+			changes, err := logMerger{f.core()}.feedChanges(&e, f.collection)
 			if err != nil {
 				return m, false, err
 			}
-			f.ready[0], f.ready, f.at = orderedEntry{}, f.ready[1:], e.stamp
+			f.ready[0], f.ready, f.position = orderedEntry{}, f.ready[1:], e.stamp
 			if len(changes) > 0 {
 				if f.states != nil {
 					f.states.addStates(f.core(), e.stamp, changes)
@@ -155,12 +155,12 @@ func (f *OrderedReader) Poll() (m Message, found bool, err error) {
 				return Message{Transaction: e.stamp.String(), Changes: changes}, true, nil
 			}
 		}
-		reached, err := logMerger{f.core()}.orderedAfter(f.at, &f.ready)
+		reached, err := logMerger{f.core()}.readAfter(f.position, &f.ready)
 		if err != nil {
 			return m, false, err
 		}
 		if len(f.ready) == 0 {
-			f.at = later(f.at, reached)
+			f.position = maxStamp(f.position, reached)
 			return m, false, nil
 		}
 	}
@@ -192,20 +192,20 @@ func (f *OrderedFeed) Next(ctx context.Context) (Message, error) {
 // logMerger reads the logs of all origins (incarnations of locations) in stamp order.
 type logMerger struct{ *Core }
 
-// orderedLog is one log that is being read.
-type orderedLog struct {
-	origin clock.Origin
-	from   int // where the time begins in a key
-	it     kv.Iterator
+// logIterator is one log that is being read.
+type logIterator struct {
+	origin     clock.Origin
+	timeOffset int // where the time begins in a key
+	it         kv.Iterator
 }
 
-func (l *orderedLog) stamp() clock.Stamp {
-	return clock.Stamp{Time: clock.Time(binary.BigEndian.Uint64(l.it.Key()[l.from:])), Origin: l.origin}
+func (l *logIterator) stamp() clock.Stamp {
+	return clock.Stamp{Time: clock.Time(binary.BigEndian.Uint64(l.it.Key()[l.timeOffset:])), Origin: l.origin}
 }
 
-// orderedAfter appends the next entries after a position, in order, up to the watermark. If there are none, it returns the
+// readAfter appends the next entries after a position, in order, up to the watermark. If there are none, it returns the
 // position up to which none can arrive.
-func (c logMerger) orderedAfter(at clock.Stamp, out *[]orderedEntry) (reached clock.Stamp, err error) {
+func (c logMerger) readAfter(at clock.Stamp, out *[]orderedEntry) (reached clock.Stamp, err error) {
 	state := c.state.Load() // read first, so that the durable vector covers the watermark
 	watermark := state.watermark
 	if watermark <= at.Time {
@@ -221,8 +221,8 @@ func (c logMerger) orderedAfter(at clock.Stamp, out *[]orderedEntry) (reached cl
 		return at, err
 	}
 	size, unfinished := 0, slices.Clone(logs)
-	for len(*out) < orderedEntries && size < orderedBytes && len(unfinished) > 0 {
-		first := slices.MinFunc(unfinished, func(a, b *orderedLog) int { return a.stamp().Compare(b.stamp()) })
+	for len(*out) < maxOrderedEntries && size < maxOrderedBytes && len(unfinished) > 0 {
+		first := slices.MinFunc(unfinished, func(a, b *logIterator) int { return a.stamp().Compare(b.stamp()) })
 		stamp := first.stamp()
 		if !state.stable.Covers(stamp) {
 			watermark = 0 // later entries must wait for this one
@@ -238,7 +238,7 @@ func (c logMerger) orderedAfter(at clock.Stamp, out *[]orderedEntry) (reached cl
 			if err := first.it.Err(); err != nil {
 				return at, err
 			}
-			unfinished = slices.DeleteFunc(unfinished, func(l *orderedLog) bool { return l == first })
+			unfinished = slices.DeleteFunc(unfinished, func(l *logIterator) bool { return l == first })
 		}
 	}
 	if c.trimmedAfter(at) { // checked last, because a concurrent trim may have removed entries
@@ -248,11 +248,11 @@ func (c logMerger) orderedAfter(at clock.Stamp, out *[]orderedEntry) (reached cl
 	if watermark == 0 {
 		return at, nil
 	}
-	return clock.Stamp{Time: watermark, Origin: lastOrigin}, nil
+	return clock.Stamp{Time: watermark, Origin: maxOrigin}, nil
 }
 
 // logsBetween opens an iterator at the first entry of each log that has entries after a position and up to a time.
-func (c logMerger) logsBetween(at clock.Stamp, until clock.Time) (logs []*orderedLog, err error) {
+func (c logMerger) logsBetween(at clock.Stamp, until clock.Time) (logs []*logIterator, err error) {
 	durable := c.durable.Load()
 	ends := durable.vector.Clone()
 	for _, m := range durable.members.Members() {
@@ -271,7 +271,7 @@ func (c logMerger) logsBetween(at clock.Stamp, until clock.Time) (logs []*ordere
 			return logs, err
 		}
 		if it.Next() {
-			logs = append(logs, &orderedLog{row.Origin, len(c.keys.LogSpace(row.Origin)), it})
+			logs = append(logs, &logIterator{row.Origin, len(c.keys.LogSpace(row.Origin)), it})
 		} else if err := it.Close(); err != nil {
 			return logs, err
 		}
@@ -279,8 +279,8 @@ func (c logMerger) logsBetween(at clock.Stamp, until clock.Time) (logs []*ordere
 	return logs, nil
 }
 
-// orderedChanges lists what an entry did to a collection, or to all, in the order in which it did it.
-func (c logMerger) orderedChanges(e *orderedEntry, collection string) ([]FeedChange, error) {
+// feedChanges lists what an entry did to a collection, or to all, in the order in which it did it.
+func (c logMerger) feedChanges(e *orderedEntry, collection string) ([]FeedChange, error) {
 	all, err := codec.DecodeChanges(e.body)
 	if err != nil {
 		return nil, corrupt([]byte(e.stamp.String()), err)
@@ -291,7 +291,7 @@ func (c logMerger) orderedChanges(e *orderedEntry, collection string) ([]FeedCha
 		change := FeedChange{Collection: c.state.Load().schema.NameOf(ch.Collection, ch.Generation), Key: ch.Key, Origin: e.stamp.Origin}
 		switch {
 		case ch.Collection == schema.Replicated:
-			if change.Collection, change.Key, change.Type = droppedBy(ch), "", "drop"; change.Collection == "" {
+			if change.Collection, change.Key, change.Type = droppedCollection(ch), "", "drop"; change.Collection == "" {
 				continue
 			}
 		case ch.Kind == codec.Truncate:
@@ -309,7 +309,7 @@ func (c logMerger) orderedChanges(e *orderedEntry, collection string) ([]FeedCha
 			continue
 		}
 		if change.Type == "" {
-			if err := c.orderedDocument(&change, ch, e.stamp); err != nil {
+			if err := c.describeDocumentChange(&change, ch, e.stamp); err != nil {
 				return nil, err
 			}
 			if len(change.Operations) == 0 {
@@ -321,8 +321,8 @@ func (c logMerger) orderedChanges(e *orderedEntry, collection string) ([]FeedCha
 	return out, nil
 }
 
-// droppedBy names the collection that a schema change drops. It returns "" for any other change.
-func droppedBy(ch *codec.Change) string {
+// droppedCollection names the collection that a schema change drops. It returns "" for any other change.
+func droppedCollection(ch *codec.Change) string {
 	drops := slices.ContainsFunc(ch.Ops, func(op crdt.Op) bool {
 		return op.Kind == crdt.OpAssign && len(op.Path) == 1 && op.Path[0] == "dropped" && op.Value.Bool()
 	})
@@ -333,9 +333,9 @@ func droppedBy(ch *codec.Change) string {
 	return name
 }
 
-// orderedDocument describes what an entry did to a document. It adds the document only if nothing has changed it since, because
+// describeDocumentChange describes what an entry did to a document. It adds the document only if nothing has changed it since, because
 // only then is the stored state the one that follows the entry.
-func (c logMerger) orderedDocument(out *FeedChange, ch *codec.Change, stamp clock.Stamp) error {
+func (c logMerger) describeDocumentChange(out *FeedChange, ch *codec.Change, stamp clock.Stamp) error {
 	out.Type = "write"
 	coll, exists := c.state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	for i := range ch.Ops {

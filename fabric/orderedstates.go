@@ -13,10 +13,10 @@ func (f *OrderedReader) IncludeStates() { f.states = &tailIndex{} }
 
 // tailIndex finds transactions by stamp in the part of the changelog that is in memory. Stamps must be requested in ascending order.
 type tailIndex struct {
-	tail      *changelog.Tail
-	read      uint64 // the records up to this Record.Order are indexed
-	positions map[clock.Stamp]tailPosition
-	pruneAt   int // the size of positions at which stale entries are removed
+	tail        *changelog.Tail
+	indexedUpTo uint64 // the records up to this Record.Order are indexed
+	positions   map[clock.Stamp]tailPosition
+	pruneAt     int // the size of positions at which stale entries are removed
 }
 
 // tailPosition is the position of a transaction in the changelog.
@@ -53,12 +53,12 @@ func (x *tailIndex) find(tail *changelog.Tail, stamp clock.Stamp) *changelog.Tra
 
 // indexNext indexes the transactions of the next record that are not older than from. It returns false at the end of the tail.
 func (x *tailIndex) indexNext(from clock.Stamp) bool {
-	x.read = max(x.read, x.tail.Oldest()-1)
-	r, found, newest, _ := x.tail.After(x.read)
+	x.indexedUpTo = max(x.indexedUpTo, x.tail.Oldest()-1)
+	r, found, newest, _ := x.tail.After(x.indexedUpTo)
 	if !found {
-		return x.read < newest && x.read < x.tail.Oldest()-1 // the record has just left the tail
+		return x.indexedUpTo < newest && x.indexedUpTo < x.tail.Oldest()-1 // the record has just left the tail
 	}
-	x.read = r.Order
+	x.indexedUpTo = r.Order
 	for i := range r.Transactions {
 		if stamp := r.Transactions[i].Stamp; !stamp.Less(from) {
 			x.positions[stamp] = tailPosition{r.Order, i}

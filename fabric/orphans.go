@@ -14,8 +14,8 @@ import (
 // An orphan is a document whose referenced parent was removed. Every location hides it at once. The location that removed the
 // parent also removes the orphan permanently, so that it does not reappear when the parent's key is reused.
 
-// orphanBatch is how many orphans one round examines at most.
-const orphanBatch = 1024
+// maxOrphansPerRound is how many orphans one round examines at most.
+const maxOrphansPerRound = 1024
 
 // OrphanRemovals returns the next batch of orphan removals for which this location is responsible. It runs between group commits.
 // more is true until the scan has ended.
@@ -26,7 +26,7 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 	}
 	after := ps.orphanCursor
 	ps.orphanCursor = nil
-	left, size := min(orphanBatch, c.limits.Writes), 0
+	left, size := min(maxOrphansPerRound, c.limits.Writes), 0
 	for _, coll := range c.pub.schema.WithUpkeep() {
 		for _, f := range coll.References {
 			space := c.keys.OrphanSpace(f.Index.Number)
@@ -50,7 +50,7 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 				if err != nil {
 					return nil, false, err
 				}
-				if responsible, err := ps.removedParent(f, key, record); err != nil {
+				if responsible, err := ps.mustRemoveOrphan(f, key, record); err != nil {
 					return nil, false, err
 				} else if responsible {
 					writes, size = append(writes, NewWrite(removeOrphanOp, coll.Name, key, value.Value{})), size+len(key)+len(record)
@@ -65,9 +65,9 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 	return writes, false, nil
 }
 
-// removedParent reports whether this location is responsible for an orphan because it removed the parent. If the remover has left
+// mustRemoveOrphan reports whether this location is responsible for an orphan because it removed the parent. If the remover has left
 // the fabric, the anchor (the member that decides on membership) is responsible.
-func (ps *Promises) removedParent(f *schema.ForeignKey, key string, record []byte) (bool, error) {
+func (ps *Promises) mustRemoveOrphan(f *schema.ForeignKey, key string, record []byte) (bool, error) {
 	c := ps.core
 	if !codec.RecordOrphaned(record) {
 		return false, nil

@@ -92,9 +92,9 @@ func (p *commitPipeline) cancelWhen(ctx context.Context, check func() error) (_ 
 	return ctx, func() { cancel(nil) }
 }
 
-// WhileHomesAnswer returns the context for a wait until homes confirm that this location has all their writes. An empty list means all
+// WithHomesReachable returns the context for a wait until homes confirm that this location has all their writes. An empty list means all
 // members. The context ends with the cause ErrUnreachable or ErrInherited when that cannot happen. The caller must call stop.
-func (ps *Promises) WhileHomesAnswer(ctx context.Context, homes []clock.Origin) (_ context.Context, stop func()) {
+func (ps *Promises) WithHomesReachable(ctx context.Context, homes []clock.Origin) (_ context.Context, stop func()) {
 	f := ps.fabric
 	return f.pipeline.cancelWhen(ctx, func() error {
 		if slices.ContainsFunc(homes, func(home clock.Origin) bool { return f.Core().promises.owners.successor(home) != home }) {
@@ -120,17 +120,17 @@ func (o Outage) blocking(missing []neededResource) (out []neededResource) {
 func (o Outage) blocksEscrow(s *escrowShortage) bool {
 	missing := s.missing
 	for _, h := range s.holders {
-		if !slices.Contains(o.Unreachable, h.at) {
+		if !slices.Contains(o.Unreachable, h.origin) {
 			missing -= h.amount
 		}
 	}
 	return missing > 0 && len(o.Unreachable) > 0
 }
 
-// reachableFirst sorts escrow holders so that unreachable ones are asked last.
-func (o Outage) reachableFirst(holders []escrowHolder) {
+// sortReachableFirst sorts escrow holders so that unreachable ones are asked last.
+func (o Outage) sortReachableFirst(holders []escrowHolder) {
 	rank := func(h escrowHolder) int {
-		if slices.Contains(o.Unreachable, h.at) {
+		if slices.Contains(o.Unreachable, h.origin) {
 			return 1
 		}
 		return 0

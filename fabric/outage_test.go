@@ -143,7 +143,7 @@ func TestWaitForEvictedHomeEnds(t *testing.T) {
 		all := together(t, strong(schema.HomeDocument), "fra", "syd")
 		fra, syd := all[0], all[1]
 		cutOff(all, syd)
-		wait, stop := fra.Fabric.Promises().WhileHomesAnswer(t.Context(), []clock.Origin{syd.self})
+		wait, stop := fra.Fabric.Promises().WithHomesReachable(t.Context(), []clock.Origin{syd.self})
 		defer stop()
 		end, _ := fra.Known()
 		for _, change := range []member.Change{{Kind: member.Evict, Origin: syd.self}, {Kind: member.End, Origin: syd.self, End: end.At(syd.self)}} {

@@ -134,17 +134,17 @@ func (o *ownershipTable) isLive(key string) bool {
 
 // ownershipRequest is a location's request for resources and escrow.
 type ownershipRequest struct {
-	key       string
-	at        clock.Origin // the requester
-	age       uint64       // the oldest is served first
-	until     int64        // wall time in milliseconds at which the requester stops waiting
-	resources []string
-	escrow    []escrowRequest // see escrowtransfer.go
+	key        string
+	requester  clock.Origin // the origin of the requesting location
+	createdAt  uint64       // hybrid clock time; the oldest request is served first
+	deadlineMs int64        // wall time in milliseconds at which the requester stops waiting
+	resources  []string
+	escrow     []escrowRequest // see escrowtransfer.go
 }
 
 func (a ownershipRequest) compare(b ownershipRequest) int {
-	if a.age != b.age {
-		return cmpUint(a.age, b.age)
+	if a.createdAt != b.createdAt {
+		return cmpUint(a.createdAt, b.createdAt)
 	}
 	return strings.Compare(a.key, b.key)
 }
@@ -221,7 +221,7 @@ func decodeOwnershipRequest(key string, doc value.Value) ownershipRequest {
 		n, _ := v.Int64()
 		return uint64(n)
 	}
-	a := ownershipRequest{key: key, at: clock.Origin(number("at")), age: number("age"), until: int64(number("until"))}
+	a := ownershipRequest{key: key, requester: clock.Origin(number("at")), createdAt: number("age"), deadlineMs: int64(number("until"))}
 	resources, _ := doc.Get("things")
 	for _, name := range resources.Items() {
 		a.resources = append(a.resources, name.Str())
@@ -235,8 +235,8 @@ func (a ownershipRequest) document() value.Value {
 	for i, name := range a.resources {
 		resources[i] = value.String(name)
 	}
-	doc := value.Object(value.Member{Name: "at", Value: value.Int(int64(a.at))}, value.Member{Name: "age", Value: value.Int(int64(a.age))},
-		value.Member{Name: "until", Value: value.Int(a.until)}, value.Member{Name: "things", Value: value.Array(resources...)})
+	doc := value.Object(value.Member{Name: "at", Value: value.Int(int64(a.requester))}, value.Member{Name: "age", Value: value.Int(int64(a.createdAt))},
+		value.Member{Name: "until", Value: value.Int(a.deadlineMs)}, value.Member{Name: "things", Value: value.Array(resources...)})
 	if len(a.escrow) == 0 {
 		return doc
 	}
@@ -327,8 +327,8 @@ func (ps *Promises) Home(collection, key string) (clock.Origin, error) {
 	return o, nil
 }
 
-// joined reports whether an origin is a member that may still write.
-func joined(members member.Table, o clock.Origin) bool {
+// isJoined reports whether an origin is a member that may still write.
+func isJoined(members member.Table, o clock.Origin) bool {
 	return members.StateOf(o) == member.Joined
 }
 

@@ -207,10 +207,10 @@ type globalSubscription struct {
 // skippedKey returns the key of the local count of messages that a global subscription has missed. The zero byte sets it apart
 // from the names of reader positions, which share the prefix.
 func skippedKey(c *Core, stream *schema.Collection, id string) []byte {
-	return append(positionsOf(c.keys, layout.StateSkipped, stream.Identity()), "\x00"+id...)
+	return append(positionsPrefix(c.keys, layout.StateSkipped, stream.Identity()), "\x00"+id...)
 }
 
-func skipped(r kv.Reader, key []byte) (uint64, error) {
+func readSkippedCount(r kv.Reader, key []byte) (uint64, error) {
 	data, found, err := r.Get(key)
 	if err != nil || !found {
 		return 0, err
@@ -222,11 +222,11 @@ func skipped(r kv.Reader, key []byte) (uint64, error) {
 // Skipped returns how many messages this location has deleted, after twice their retention, before a global subscription had
 // handled them.
 func (v *View) Skipped(stream *Collection, id string) (uint64, error) {
-	return skipped(v.reader, skippedKey(v.core, stream, id))
+	return readSkippedCount(v.reader, skippedKey(v.core, stream, id))
 }
 
-// needs reports whether some partition may still need a batch.
-func (s *globalSubscription) needs(stamp clock.Stamp) bool {
+// needsBatch reports whether some partition may still need a batch.
+func (s *globalSubscription) needsBatch(stamp clock.Stamp) bool {
 	if s.partitions == 0 {
 		r, ok := s.checkpoints[OriginPartition(stamp.Origin)]
 		if !ok {
@@ -257,9 +257,9 @@ func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalS
 		n, _ := doc.Get("slices")
 		slices, _ := n.Int64()
 		start, _, err := CheckpointIn(doc, "start")
-		skippedCount, failed := skipped(c.db, skippedKey(c, stream, id.Str()))
+		skippedCount, countErr := readSkippedCount(c.db, skippedKey(c, stream, id.Str()))
 		out = append(out, globalSubscription{id: id.Str(), partitions: int(slices), start: start, checkpoints: map[string]Checkpoint{}, skipped: skippedCount})
-		return errors.Join(err, failed)
+		return errors.Join(err, countErr)
 	})
 	for i := range out {
 		s := &out[i]
@@ -279,8 +279,8 @@ func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalS
 // countSkippedGlobal counts the messages that are deleted before a partition has handled them.
 func (k *retentionRound) countSkippedGlobal(b *Batch) {
 	for i := range k.subscriptions {
-		if s := &k.subscriptions[i]; s.needs(b.Stamp) {
-			s.skipped += uint64(messagesIn(b.Data))
+		if s := &k.subscriptions[i]; s.needsBatch(b.Stamp) {
+			s.skipped += uint64(countMessages(b.Data))
 			k.work.Puts = append(k.work.Puts, sequencer.Put{Key: skippedKey(k.core, k.coll, s.id), Value: codec.AppendUvarint(nil, s.skipped)})
 		}
 	}

@@ -17,11 +17,11 @@ import (
 //
 //	inputPositionsTag | number of streams | for each: Collection.ID, checkpoint, each after its length | the rest of the state
 
-// These names tell where a pipeline is stored.
+// The names under which pipelines are stored.
 const (
 	pipelinesCollection        = "_pipelines"      // the definitions
 	pipelineStatesCollection   = "_pipelinestates" // the local states of pipelines without a subscription, by the id in their definition
-	PipelineSubscriptionPrefix = "pipeline-"       // precedes the name of a pipeline in that of its subscription
+	PipelineSubscriptionPrefix = "pipeline-"       // a pipeline's subscription is named by this prefix and the pipeline's name
 )
 
 const inputPositionsTag = 0xf0
@@ -32,7 +32,7 @@ type InputPosition struct {
 	Checkpoint Checkpoint
 }
 
-// JoinInputPositions puts positions before the rest of a state.
+// JoinInputPositions encodes a partition's state: the positions, followed by rest.
 func JoinInputPositions(positions []InputPosition, rest []byte) []byte {
 	if len(positions) == 0 {
 		return rest
@@ -82,17 +82,17 @@ func stringIn(doc value.Value, member string) string {
 
 // loadPipelines adds the pipelines that read the stream without a subscription to k.subscriptions, so that they hold back retention.
 func (k *retentionRound) loadPipelines() error {
-	return k.eachIn(pipelinesCollection, "", func(name string, definition value.Value) (err error) {
+	return k.eachDocumentIn(pipelinesCollection, "", func(name string, definition value.Value) (err error) {
 		start, reads := inputCheckpoint(definition, "starts", k.coll)
 		if !reads {
 			return nil
 		}
 		s := globalSubscription{id: strings.Clone(stringIn(definition, "id")), start: start, partitions: 1, checkpoints: map[string]Checkpoint{}}
-		if s.skipped, err = skipped(k.core.db, skippedKey(k.core, k.coll, s.id)); err != nil {
+		if s.skipped, err = readSkippedCount(k.core.db, skippedKey(k.core, k.coll, s.id)); err != nil {
 			return err
 		}
 		collection, prefix := pipelineStatesCollection, s.id
-		err = k.eachIn(PartitionsCollection, "d:", func(_ string, declaration value.Value) error {
+		err = k.eachDocumentIn(PartitionsCollection, "d:", func(_ string, declaration value.Value) error {
 			if spec, _ := declaration.Get("spec"); stringIn(spec, "pipeline") == name && stringIn(declaration, "name") == PipelineSubscriptionPrefix+name {
 				n, _ := declaration.Get("slices")
 				partitions, _ := n.Int64()
@@ -104,7 +104,7 @@ func (k *retentionRound) loadPipelines() error {
 			return err
 		}
 		k.subscriptions = append(k.subscriptions, s)
-		return k.eachIn(collection, prefix, func(partition string, doc value.Value) error {
+		return k.eachDocumentIn(collection, prefix, func(partition string, doc value.Value) error {
 			if reached, found := inputCheckpoint(doc, "state", k.coll); found {
 				s.checkpoints[partition] = reached
 			}
@@ -120,8 +120,8 @@ func (k *retentionRound) runsHere(definition value.Value) bool {
 	return locations == "" || slices.Contains(strings.Split(locations, ","), self.Name)
 }
 
-// eachIn is eachStored for a collection that may not exist. It parses only the fields that visit reads, which are valid during the visit.
-func (k *retentionRound) eachIn(collection, prefix string, visit func(rest string, doc value.Value) error) error {
+// eachDocumentIn is eachStored for a collection that may not exist. It parses only the fields that visit reads, which are valid during the visit.
+func (k *retentionRound) eachDocumentIn(collection, prefix string, visit func(rest string, doc value.Value) error) error {
 	coll, exists := k.core.schema.Collection(collection)
 	if !exists {
 		return nil

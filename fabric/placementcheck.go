@@ -45,13 +45,13 @@ func (c placementCheck) document(w *Write, key string) (string, *Error) {
 	if err != nil && c.core.region != "" {
 		return "", c.fail(BadKey, err)
 	}
-	if bad := c.scope(target); bad != nil {
+	if bad := c.checkRegion(target); bad != nil {
 		return "", bad
 	}
-	if bad := c.subject(key); bad != nil {
+	if bad := c.checkSubject(key); bad != nil {
 		return "", bad
 	}
-	return key, c.links(w.Document)
+	return key, c.checkLinks(w.Document)
 }
 
 // The removals of an erasure, which also reach documents that no reader sees.
@@ -60,18 +60,18 @@ const (
 	RemoveOrphan = removeOrphanOp // removes a document that is hidden because its parent is gone
 )
 
-// links refuses references and edges to a data subject that is moving or closed, because its removal would break them.
-func (c placementCheck) links(doc value.Value) (bad *Error) {
+// checkLinks refuses references and edges to a data subject that is moving or closed, because its removal would break them.
+func (c placementCheck) checkLinks(doc value.Value) (bad *Error) {
 	for _, f := range c.collection.References {
 		if key, ok := f.Target(doc); ok && bad == nil {
-			bad = c.subject(key)
+			bad = c.checkSubject(key)
 		}
 	}
 	for _, end := range [...]string{"_from", "_to"} {
 		if c.collection.Type == EdgeCollection && bad == nil {
 			id, _ := doc.Get(end)
 			_, key, _ := strings.Cut(id.Str(), "/")
-			bad = c.subject(key)
+			bad = c.checkSubject(key)
 		}
 	}
 	if bad != nil && (bad.Code == SubjectMoved || bad.Code == SubjectErased) {
@@ -122,11 +122,11 @@ func (c placementCheck) series(keys []value.Value) *Error {
 		if fields[i] == c.collection.Placement.Field() {
 			placing = key
 		}
-		if bad := c.subject(key.Str()); bad != nil {
+		if bad := c.checkSubject(key.Str()); bad != nil {
 			return bad
 		}
 	}
-	return c.placingValue(placing)
+	return c.checkPlacingValue(placing)
 }
 
 // messages checks the keys of a well-formed batch.
@@ -137,26 +137,27 @@ func (c placementCheck) messages(batch []byte) *Error {
 	r, m := codec.ReadMessages(batch), codec.Message{}
 	for r.Next(&m) {
 		key := string(m.Key)
-		if bad := c.placingValue(value.String(key)); bad != nil {
+		if bad := c.checkPlacingValue(value.String(key)); bad != nil {
 			return bad
 		}
-		if bad := c.subject(key); bad != nil {
+		if bad := c.checkSubject(key); bad != nil {
 			return bad
 		}
 	}
 	return nil
 }
 
-func (c placementCheck) placingValue(v value.Value) *Error {
+// checkPlacingValue refuses a row unless v, the value that determines its region, selects this one.
+func (c placementCheck) checkPlacingValue(v value.Value) *Error {
 	target, err := c.collection.Placement.RegionOfValue(v)
 	if err != nil {
 		return c.fail(BadArgument, err)
 	}
-	return c.scope(target)
+	return c.checkRegion(target)
 }
 
-// scope refuses a row unless this fabric is its region. An empty target is any region of the collection.
-func (c placementCheck) scope(target string) *Error {
+// checkRegion refuses a row unless this fabric is its region. An empty target is any region of the collection.
+func (c placementCheck) checkRegion(target string) *Error {
 	var e *Error
 	switch here := c.core.region; {
 	case here == "":
@@ -172,11 +173,11 @@ func (c placementCheck) scope(target string) *Error {
 	return e.in(c.collection.Name, "")
 }
 
-// subject checks the record of a key's data subject. The record counts as read, so a concurrent change of it is a conflict.
-func (c placementCheck) subject(key string) *Error {
+// checkSubject checks the record of a key's data subject. The record counts as read, so a concurrent change of it is a conflict.
+func (c placementCheck) checkSubject(key string) *Error {
 	p := c.prepared
 	subject, ok := subjectIn(c.core.region, key)
-	if !ok || p.subjects.ignored || subject == p.subjects.lastOpen {
+	if !ok || p.subjects.ignored || subject == p.subjects.lastAccepted {
 		return nil
 	}
 	records, ok := p.schema.Collection(SubjectsCollection)
@@ -198,14 +199,14 @@ func (c placementCheck) subject(key string) *Error {
 	if refusal := subjectRefusal(record); refusal != nil {
 		return refusal.in(c.collection.Name, "")
 	}
-	p.subjects.lastOpen = subject
+	p.subjects.lastAccepted = subject
 	return nil
 }
 
 // subjectChecks is what a transaction remembers between its checks of data subjects.
 type subjectChecks struct {
-	ignored  bool   // Transaction.IgnoreSubjects
-	lastOpen string // the last subject that passed the check, which needs no second lookup
+	ignored      bool   // Transaction.IgnoreSubjects
+	lastAccepted string // the last subject that passed the check, which needs no second lookup
 }
 
 func (c placementCheck) fail(code Code, err error) *Error {

@@ -15,13 +15,13 @@ import (
 // batches but leaves positions alone. So a record holds the numbering under which it was written (Core.line, 4 bytes), the first batch
 // that is still needed (8 bytes), and the reader's data.
 
-// positionsOf returns the key prefix of a stream's positions, or of their counts of skipped messages.
-func positionsOf(keys layout.Keys, letter byte, stream schema.Identity) []byte {
-	return append(append(keys.State(letter), stream.Text()...), 0)
+// positionsPrefix returns the key prefix of a stream's positions, or of their counts of skipped messages.
+func positionsPrefix(keys layout.Keys, stateKind byte, stream schema.Identity) []byte {
+	return append(append(keys.State(stateKind), stream.Text()...), 0)
 }
 
-// position stores one position with the transaction.
-func (p *Prepared) position(c *Core, w *PositionWrite) *Error {
+// addPosition stores one position with the transaction.
+func (p *Prepared) addPosition(c *Core, w *PositionWrite) *Error {
 	coll, err := streamOf(p.schema, w.Stream)
 	switch {
 	case err != nil:
@@ -33,11 +33,11 @@ func (p *Prepared) position(c *Core, w *PositionWrite) *Error {
 	case len(w.Data) > maxPositionBytes:
 		return failure(TooLarge, "a position has %d bytes, at most %d are allowed", len(w.Data), maxPositionBytes).in(coll.Name, "")
 	}
-	space := positionsOf(c.keys, layout.StatePositions, coll.Identity())
+	space := positionsPrefix(c.keys, layout.StatePositions, coll.Identity())
 	key := append(space[:len(space):len(space)], w.Name...)
 	if w.Data == nil {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: key},
-			sequencer.Put{Key: append(positionsOf(c.keys, layout.StateSkipped, coll.Identity()), w.Name...)})
+			sequencer.Put{Key: append(positionsPrefix(c.keys, layout.StateSkipped, coll.Identity()), w.Name...)})
 		return c.tables.dropIfStored(p, PositionTable(coll, w.Name))
 	}
 	if _, exists, failed := c.db.Get(key); failed != nil {
@@ -57,8 +57,8 @@ func (p *Prepared) position(c *Core, w *PositionWrite) *Error {
 
 // eachPosition visits the positions of a stream.
 func eachPosition(r kv.Reader, c *Core, coll *schema.Collection, visit func(Position) bool) error {
-	space := positionsOf(c.keys, layout.StatePositions, coll.Identity())
-	skipped := positionsOf(c.keys, layout.StateSkipped, coll.Identity())
+	space := positionsPrefix(c.keys, layout.StatePositions, coll.Identity())
+	skipped := positionsPrefix(c.keys, layout.StateSkipped, coll.Identity())
 	it, err := r.Scan(space, layout.End(space))
 	if err != nil {
 		return err

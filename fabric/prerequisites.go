@@ -9,9 +9,9 @@ import (
 // the first missing prerequisite, and prepares it again, because others may have written during the wait. A transaction with
 // nothing missing is queued.
 //
-// HAZARD: a transaction that has had several conflicts is prepared under the sequencer's lock (request.inOrder), where nothing can
-// wait, and may then miss a new prerequisite. That is harmless for locks. A mandatory prerequisite must be checked there
-// too.
+// HAZARD: a transaction that has had several conflicts is prepared under the lock of the sequencer
+// (request.prepareAndSequence), where nothing can wait, and may then lack a new prerequisite. That is harmless for locks. A
+// mandatory prerequisite must be checked there too.
 
 // acquireFunc waits until one prerequisite of a transaction is met, or returns why it cannot be.
 type acquireFunc func(context.Context) error
@@ -35,8 +35,8 @@ func (p *commitPipeline) nextPrerequisite(t *Prepared, c *commitOptions) acquire
 // writers of the keys that it reads, so the commit then proceeds, even if the lock holders have to retry again.
 const maxLockWait = time.Second
 
-// requireLocks is the prerequisite that no older, retried transaction has locked a key that this one writes (package
-// lockqueue).
+// requireLocks returns a function that waits for an older, retried transaction that has locked a key which this one writes
+// (package lockqueue). It returns nil if there is none, or after maxLockWait.
 func (p *commitPipeline) requireLocks(t *Prepared, c *commitOptions) acquireFunc {
 	older := p.locks.Blocking(&t.Prepared, c.age)
 	if older == nil {
@@ -47,7 +47,7 @@ func (p *commitPipeline) requireLocks(t *Prepared, c *commitOptions) acquireFunc
 		c.lockDeadline = now + maxLockWait
 	}
 	if c.age == 0 {
-		c.age = p.locks.Age()
+		c.age = p.locks.NextAge()
 	}
 	left := c.lockDeadline - now
 	if left <= 0 {

@@ -62,7 +62,7 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	case s.core != c:
 		p.WaitsFor = "another pass, because a snapshot has replaced the region"
 	case len(p.scans) > 0:
-		more, err = true, p.scan()
+		more, err = true, p.runScanRound()
 	default:
 		err = p.finish()
 	}
@@ -72,16 +72,17 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	return more, c.breaks(c.quietly(&s.work))
 }
 
+// begin selects the subjects that are due, and plans the scans for their data.
 func (p *Purge) begin(wallMs int64) (err error) {
 	s := &p.sweep
 	records := subjectRecords{core: s.core, reader: s.reader, schema: s.core.schema}
 	for _, subject := range p.erasure.Subjects {
 		state := records.state(subject)
 		due := state == SubjectErased
-		if !isClosedSubject(state) {
+		if !isErasedOrMoved(state) {
 			p.WaitsFor = "the record that closes the data subject"
 		} else if s.final {
-			if due, err = p.advance(&records, subject, wallMs); err != nil {
+			if due, err = p.advanceMark(&records, subject, wallMs); err != nil {
 				return err
 			}
 		}
@@ -89,15 +90,15 @@ func (p *Purge) begin(wallMs int64) (err error) {
 			p.due = append(p.due, subject)
 		}
 	}
-	s.set, s.closedAt = Erasure{Subjects: p.due}.In(s.core.region), records.lastChange(p.due)
+	s.set, s.closedAt = Erasure{Subjects: p.due}.SubjectSet(s.core.region), records.lastChange(p.due)
 	if len(p.due) > 0 {
 		p.scans, err = s.scans(p.erasure.Records)
 	}
 	return cmp.Or(records.err, err)
 }
 
-// advance updates the purgeMark of a subject, and reports whether the history can be cut there.
-func (p *Purge) advance(records *subjectRecords, subject string, wallMs int64) (due bool, err error) {
+// advanceMark updates the purgeMark of a subject, and reports whether the history can be cut there.
+func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int64) (due bool, err error) {
 	c := p.sweep.core
 	mark, found, err := records.purgeMark(subject, c.pub.self)
 	if err != nil {
@@ -108,7 +109,7 @@ func (p *Purge) advance(records *subjectRecords, subject string, wallMs int64) (
 		if err != nil {
 			return false, err
 		}
-		mark = purgeMark{self: c.pub.self, line: c.line, final: found || c.pub.stable.Dominates(c.pub.seen), atMs: wallMs, order: head.Order, vector: c.pub.seen}
+		mark = purgeMark{self: c.pub.self, snapshotEpoch: c.line, final: found || c.pub.stable.Dominates(c.pub.seen), atMs: wallMs, order: head.Order, vector: c.pub.seen}
 		p.sweep.put(purgeMarkKey(c.keys, subject), mark.encode())
 	}
 	switch dueMs := mark.atMs + c.limits.History.AgeMs; {
@@ -124,7 +125,7 @@ func (p *Purge) advance(records *subjectRecords, subject string, wallMs int64) (
 	return false, nil
 }
 
-func (p *Purge) scan() error {
+func (p *Purge) runScanRound() error {
 	s, scan := &p.sweep, p.scans[0]
 	c := s.core
 	if scan.coll != nil {
@@ -152,6 +153,7 @@ func (p *Purge) scan() error {
 	return nil
 }
 
+// finish reports the subjects that nothing blocks as done. A final pass also truncates the log.
 func (p *Purge) finish() error {
 	s := &p.sweep
 	done := slices.DeleteFunc(p.due, func(subject string) bool {
@@ -189,12 +191,12 @@ func (p *Purge) cutHistory() error {
 // purgeMark is a local record of the log position up to which entries may hold a subject's data. It is taken twice: once all members
 // have reached the first vector, the entries that they wrote concurrently are here too.
 type purgeMark struct {
-	self   clock.Origin // the mark is void once the location has rejoined under another origin
-	line   uint32       // Core.line; the mark is also void after a snapshot is installed
-	final  bool         // the mark need not be taken again
-	atMs   int64
-	order  uint64 // the number of the last changelog record to delete
-	vector clock.Vector
+	self          clock.Origin // the mark is void once the location has rejoined under another origin
+	snapshotEpoch uint32       // Core.line; the mark is also void after a snapshot is installed
+	final         bool         // the mark need not be taken again
+	atMs          int64
+	order         uint64 // the number of the last changelog record to delete
+	vector        clock.Vector
 }
 
 const (
@@ -207,7 +209,7 @@ func purgeMarkKey(keys layout.Keys, subject string) []byte {
 }
 
 func (m *purgeMark) encode() []byte {
-	data := codec.AppendUint32(codec.AppendUint32([]byte{purgeMarkVersion}, uint32(m.self)), m.line)
+	data := codec.AppendUint32(codec.AppendUint32([]byte{purgeMarkVersion}, uint32(m.self)), m.snapshotEpoch)
 	data = codec.AppendVarint(append(data, byte(b2i(m.final))), m.atMs)
 	return codec.AppendVector(codec.AppendUvarint(data, m.order), m.vector)
 }
@@ -221,7 +223,7 @@ func (r *subjectRecords) purgeMark(subject string, self clock.Origin) (m purgeMa
 	}
 	m, err = decodePurgeMark(data)
 	changed, _ := codec.RecordRev(record)
-	return m, m.self == self && m.line == r.core.line && m.vector.Covers(changed), err
+	return m, m.self == self && m.snapshotEpoch == r.core.line && m.vector.Covers(changed), err
 }
 
 func decodePurgeMark(data []byte) (m purgeMark, err error) {

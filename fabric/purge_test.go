@@ -236,7 +236,7 @@ func TestPurgeWaitsForDocumentsAndTheHistory(t *testing.T) {
 
 func TestNamesAreFoundAsWholeWords(t *testing.T) {
 	t.Parallel()
-	set := fabric.Erasure{Subjects: []string{region.RecordKey("eu:ana")}}.In("eu")
+	set := fabric.Erasure{Subjects: []string{region.RecordKey("eu:ana")}}.SubjectSet("eu")
 	for text, want := range map[string]bool{"eu:ana": true, `"line\neu:ana"`: true, `"\u003ceu:ana"`: true, "(people/eu:ana).": true,
 		"west-eu:ana": false, "s1eu:ana": false, `\nneu:ana`: false, "eu:anabel": false} {
 		if got := set.NamedIn([]byte(text)) != ""; got != want {

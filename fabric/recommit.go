@@ -31,9 +31,9 @@ type Recommit struct {
 	Own func(collection string) bool
 	// Dropped counts the documents, messages and points that were left out because their data subjects have moved or were erased.
 	Dropped int
-	// redone holds the documents that only this Recommit has written since the old incarnation saw them. The value is the stamp of the
+	// recommitted holds the documents that only this Recommit has written since the old incarnation saw them. The value is the stamp of the
 	// newest such write.
-	redone map[documentID]clock.Stamp
+	recommitted map[documentID]clock.Stamp
 	// refused holds the documents that refused transactions wrote, and that later ones may have seen. The value is true if the
 	// transaction created or removed the document, so that the key now names a different one.
 	refused map[documentID]bool
@@ -51,15 +51,15 @@ const (
 	RecommitRefused
 )
 
-// recommitAttempts limits how often a transaction is planned again after conflicts with concurrent writers.
-const recommitAttempts = 16
+// maxRecommitAttempts limits how often a transaction is planned again after conflicts with concurrent writers.
+const maxRecommitAttempts = 16
 
 // reasonSalvaged begins the reason of a conflict that holds a write of a refused transaction. The refusal follows.
 const reasonSalvaged = "salvaged"
 
 // Entry recommits one transaction. After an error the caller retries it later.
 func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
-	old, err := r.read(stamp, record)
+	old, err := r.decodeEntry(stamp, record)
 	if err != nil || old == nil {
 		return RecommitSkipped, err
 	}
@@ -67,9 +67,9 @@ func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) 
 		return r.redeclareAll(ctx, old)
 	}
 	if old.shared {
-		return r.eachDocument(ctx, old)
+		return r.recommitEachDocument(ctx, old)
 	}
-	return r.transaction(ctx, old)
+	return r.recommitTransaction(ctx, old)
 }
 
 // commitOrRefuse commits an old transaction again, or stores it among the conflicts if it is refused.
@@ -83,13 +83,13 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 		if refusal = p.refusal; refusal != "" {
 			break
 		}
-		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.name, resolved: p.resolved})
+		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.idempotencyKey, resolved: p.resolved})
 		switch code := CodeOf(err); {
 		case err == nil:
 			r.recordCommit(p, receipt.Stamp)
 			return RecommitDone, nil
 		case code == RevConflict || code == KeyExists || code == NotFound || code == Conflict:
-			if attempt == recommitAttempts {
+			if attempt == maxRecommitAttempts {
 				refusal = err.Error()
 			}
 		case code == "" || isTransient(code):
@@ -109,15 +109,15 @@ func isTransient(code Code) bool {
 
 // unsentTransaction is a transaction of an ended incarnation that no other location received.
 type unsentTransaction struct {
-	stamp  clock.Stamp
-	name   string       // its idempotency key
-	seen   clock.Vector // the part of its dependencies that the fabric still has
-	docs   []*unsentDocument
-	other  []codec.Change // Points, Messages and Truncate
-	client [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
-	schema []*unsentDocument
-	reads  []strongRead
-	shared bool // its documents were independent writes of a bulk request
+	stamp          clock.Stamp
+	idempotencyKey string       // derived from the stamp, so that the transaction is recommitted only once
+	seen           clock.Vector // the part of its dependencies that the fabric still has
+	docs           []*unsentDocument
+	other          []codec.Change // Points, Messages and Truncate
+	clientRecords  [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
+	schema         []*unsentDocument
+	reads          []strongRead
+	shared         bool // its documents were independent writes of a bulk request
 }
 
 // unsentDocument is the change that an unsentTransaction made to one document.
@@ -127,8 +127,8 @@ type unsentDocument struct {
 	before []crdt.Op // operations that would restore the overwritten values, where they are known
 }
 
-// read decodes a record. It returns nil if there is nothing to commit.
-func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsentTransaction, error) {
+// decodeEntry decodes a record. It returns nil if there is nothing to commit.
+func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransaction, error) {
 	e, err := codec.DecodeLogRecord(stamp.Origin, stamp.Time, record, codec.Past{})
 	if err != nil {
 		return nil, err
@@ -152,10 +152,10 @@ func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsentTransaction, e
 	if err != nil {
 		return nil, err
 	}
-	old := &unsentTransaction{stamp: stamp, name: "salvaged " + stamp.String(), seen: withClosed(e.Deps, members, false)}
+	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: withClosed(e.Deps, members, false)}
 	for i := range changes {
 		switch ch := &changes[i]; {
-		case isSchema(ch):
+		case isSchemaChange(ch):
 			if !r.Own(currentName(r.Fabric.Schema(), ch.Key)) {
 				old.schema = append(old.schema, &unsentDocument{documentID: documentID{ch.Collection, ch.Generation, ch.Key}, ops: ch.Ops})
 			}
@@ -165,9 +165,9 @@ func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsentTransaction, e
 		}
 	}
 	for i := range before {
-		if listsReads(&before[i]) {
+		if isReadList(&before[i]) {
 			old.reads = decodeReads(&before[i])
-		} else if marksShared(&before[i]) {
+		} else if isSharedMarker(&before[i]) {
 			old.shared = true
 		} else if d := old.document(&before[i]); d != nil {
 			d.before = append(d.before, before[i].Ops...)
@@ -183,7 +183,7 @@ func (t *unsentTransaction) add(ch *codec.Change) {
 	switch ch.Kind {
 	case codec.Idempotency:
 		if len(ch.Data) >= 16 {
-			t.client = append(t.client, ch.Data)
+			t.clientRecords = append(t.clientRecords, ch.Data)
 		}
 	case codec.Points, codec.Messages, codec.Truncate:
 		t.other = append(t.other, *ch)
@@ -243,7 +243,7 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 			p.refusal = "the document " + d.collection + "/" + d.key + " is not the one that it changed, which was refused as well"
 			return p, nil
 		}
-		untouched := replay.touched == r.redone[d.documentID] || old.seen.Covers(replay.touched)
+		untouched := replay.lastWrite == r.recommitted[d.documentID] || old.seen.Covers(replay.lastWrite)
 		if p.refusal = replay.refusal(untouched && !refused); p.refusal != "" {
 			return p, nil
 		}
@@ -323,11 +323,11 @@ func (t *unsentTransaction) resolveNames(s *schema.Schema) (resolved resolvedNam
 
 // alreadyCommitted reports whether the transaction, or the client request behind it, has been committed since.
 func (t *unsentTransaction) alreadyCommitted(v *View) (outcome RecommitOutcome, done bool, err error) {
-	_, done, err = v.reader.Get(v.core.keys.Idempotency(idempotencyHash(t.name)))
+	_, done, err = v.reader.Get(v.core.keys.Idempotency(idempotencyHash(t.idempotencyKey)))
 	if done || err != nil {
 		return RecommitDone, done, err
 	}
-	for _, record := range t.client {
+	for _, record := range t.clientRecords {
 		if _, done, err = v.reader.Get(v.core.keys.Idempotency(record[:16])); done || err != nil {
 			return RecommitSkipped, done, err
 		}
@@ -337,12 +337,12 @@ func (t *unsentTransaction) alreadyCommitted(v *View) (outcome RecommitOutcome, 
 
 // recordCommit records which documents only this Recommit has changed since the old incarnation saw them.
 func (r *Recommit) recordCommit(p recommitPlan, stamp clock.Stamp) {
-	if r.redone == nil {
-		r.redone = map[documentID]clock.Stamp{}
+	if r.recommitted == nil {
+		r.recommitted = map[documentID]clock.Stamp{}
 	}
 	for _, id := range p.untouched {
 		if !stamp.IsZero() {
-			r.redone[id] = stamp
+			r.recommitted[id] = stamp
 		}
 	}
 }
@@ -350,7 +350,7 @@ func (r *Recommit) recordCommit(p recommitPlan, stamp clock.Stamp) {
 // pointWrites returns the points of a change as writes. Points merge by union, so they need no conflict check.
 func pointWrites(f *Fabric, v *View, ch *codec.Change) ([]Write, error) {
 	filter := subjectFilter{fabric: f, view: v}
-	list := filter.points(ch)
+	list := filter.filterPoints(ch)
 	if filter.err != nil {
 		return nil, filter.err
 	}

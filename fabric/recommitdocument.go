@@ -15,12 +15,12 @@ import (
 type documentReplay struct {
 	*unsentDocument
 	collection *schema.Collection // nil when it does not exist
-	touched    clock.Stamp        // the stamp of its newest write, zero if there is none
+	lastWrite  clock.Stamp        // the stamp of its newest write, zero if there is none
 	rev        string             // empty when the document is not visible
 	current    value.Value
 	next       value.Value
 	exists     bool  // the document exists after the transaction
-	failed     error // why the operations cannot be applied
+	mergeErr   error // why the operations cannot be applied
 }
 
 // replayDocument reads a document and applies the operations of the old transaction to it.
@@ -36,7 +36,7 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 		return nil, err
 	}
 	if found {
-		d.touched, _ = codec.RecordRev(record)
+		d.lastWrite, _ = codec.RecordRev(record)
 	}
 	if found && !codec.RecordHidden(record) {
 		stored, visible, err := visible(d.collection, old.key, record, v.wallMs)
@@ -55,7 +55,7 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 		return nil, corrupt(dkey, err)
 	}
 	for i := range old.ops {
-		if _, d.failed = doc.Merge(crdt.Pending, v.state.seen, old.ops[i], nil); d.failed != nil {
+		if _, d.mergeErr = doc.Merge(crdt.Pending, v.state.seen, old.ops[i], nil); d.mergeErr != nil {
 			return d, nil
 		}
 	}
@@ -69,8 +69,8 @@ func (d *documentReplay) refusal(untouched bool) string {
 	if d.collection == nil {
 		return "the collection " + d.documentID.collection + " that it wrote to does not exist"
 	}
-	if d.failed != nil {
-		return d.failed.Error()
+	if d.mergeErr != nil {
+		return d.mergeErr.Error()
 	}
 	name := d.collection.Name + "/" + d.key
 	exists := d.rev != ""
@@ -81,7 +81,7 @@ func (d *documentReplay) refusal(untouched bool) string {
 			return "the document " + name + " that it changed does not exist"
 		}
 		exists = exists || op.Kind == crdt.OpInsert
-		if !replaces(op.Kind) || d.unchanged(op, untouched) {
+		if !isOverwrite(op.Kind) || d.isUnchanged(op, untouched) {
 			continue
 		}
 		if whole {
@@ -92,10 +92,10 @@ func (d *documentReplay) refusal(untouched bool) string {
 	return ""
 }
 
-// unchanged reports whether the path of an operation holds the value that it saw, or the value that it wrote.
-func (d *documentReplay) unchanged(op *crdt.Op, untouched bool) bool {
-	current, exists := d.at(d.current, d.rev != "", op.Path)
-	if next, existsAfter := d.at(d.next, d.exists, op.Path); existsAfter == exists && (!exists || value.Identical(current, next)) {
+// isUnchanged reports whether the path of an operation holds the value that it saw, or the value that it wrote.
+func (d *documentReplay) isUnchanged(op *crdt.Op, untouched bool) bool {
+	current, exists := d.valueAt(d.current, d.rev != "", op.Path)
+	if next, existsAfter := d.valueAt(d.next, d.exists, op.Path); existsAfter == exists && (!exists || value.Identical(current, next)) {
 		return true
 	}
 	for i := range d.before {
@@ -106,7 +106,7 @@ func (d *documentReplay) unchanged(op *crdt.Op, untouched bool) bool {
 	return untouched || len(op.Path) == 0 && !exists
 }
 
-func (d *documentReplay) at(doc value.Value, exists bool, path value.Path) (value.Value, bool) {
+func (d *documentReplay) valueAt(doc value.Value, exists bool, path value.Path) (value.Value, bool) {
 	if !exists {
 		return value.Null(), false
 	}
@@ -139,7 +139,7 @@ func (d *documentReplay) write() ([]Write, error) {
 
 // storeAsConflicts stores all writes of a refused transaction as conflicts of this location.
 func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction, refusal string) error {
-	records, err := r.conflicts(old)
+	records, err := r.conflictRecords(old)
 	if err != nil {
 		return err
 	}
@@ -165,8 +165,8 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 	return nil
 }
 
-// conflicts returns one record for each path that the transaction wrote.
-func (r *Recommit) conflicts(old *unsentTransaction) (out []ConflictRecord, err error) {
+// conflictRecords returns one record for each path that the transaction wrote.
+func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord, err error) {
 	v := r.Fabric.View()
 	defer func() { _ = v.Close() }()
 	out = old.schemaConflicts()
@@ -181,9 +181,9 @@ func (r *Recommit) conflicts(old *unsentTransaction) (out []ConflictRecord, err 
 				continue // the record of the earlier operation covers it
 			}
 			c := ConflictRecord{Collection: v.state.schema.NameOf(t.collection, t.generation), Key: t.key, Path: path.String()}
-			c.Kept.Stamp, c.Lost.Stamp = d.touched, old.stamp
-			c.Kept.Value, c.Kept.Present = d.at(d.current, d.rev != "", path)
-			if c.Lost.Value, c.Lost.Present = d.at(d.next, d.exists, path); d.collection == nil || d.failed != nil || !d.exists {
+			c.Kept.Stamp, c.Lost.Stamp = d.lastWrite, old.stamp
+			c.Kept.Value, c.Kept.Present = d.valueAt(d.current, d.rev != "", path)
+			if c.Lost.Value, c.Lost.Present = d.valueAt(d.next, d.exists, path); d.collection == nil || d.mergeErr != nil || !d.exists {
 				c.Lost.Value, c.Lost.Present = d.ops[i].Value, d.ops[i].Kind != crdt.OpUnset
 			}
 			out = append(out, c)
@@ -195,7 +195,7 @@ func (r *Recommit) conflicts(old *unsentTransaction) (out []ConflictRecord, err 
 		switch c.Lost.Stamp = old.stamp; old.other[i].Kind {
 		case codec.Points:
 			filter := subjectFilter{fabric: r.Fabric, view: v}
-			if c.Lost.Value, c.Lost.Present = filter.points(&old.other[i]), true; filter.err != nil {
+			if c.Lost.Value, c.Lost.Present = filter.filterPoints(&old.other[i]), true; filter.err != nil {
 				return nil, filter.err
 			}
 		case codec.Messages:

@@ -57,14 +57,14 @@ func logReads(p *Prepared, t *Transaction) {
 	}
 }
 
-func listsReads(ch *codec.Change) bool {
+func isReadList(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == readsKey && len(ch.Ops) == 1
 }
 
 // loggedReads extracts two changes from the local part of a log record: the list of reads and the one that markShared adds.
 func loggedReads(local []byte) ([]codec.Change, error) {
 	changes, err := codec.DecodeChanges(local)
-	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !listsReads(&ch) && !marksShared(&ch) }), err
+	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !isReadList(&ch) && !isSharedMarker(&ch) }), err
 }
 
 func decodeReads(ch *codec.Change) (out []strongRead) {

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-const notRepeated = "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted"
+const notRepeatedMessage = "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted"
 
 // redeclare repeats a schema change that this location had not replicated when its membership ended (see Recommit): a new collection,
 // a new index or a setting (repeatSetting). An existing collection or index with that name stays. Other changes are refused, because they
@@ -33,7 +33,7 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 		case alreadyMoved(f.Schema(), d.key, op):
 			continue
 		default:
-			return notRepeated, nil
+			return notRepeatedMessage, nil
 		}
 		err := f.SchemaUpdate(ctx, change)
 		if code := CodeOf(err); err != nil && (code == "" || code == Conflict || isTransient(code)) {
@@ -46,8 +46,8 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 	return "", nil
 }
 
-// collectionNamed returns the name and the generation from the key of a schema document.
-func collectionNamed(key string) (name, generation string) {
+// splitSchemaKey returns the name and the generation from the key of a schema document.
+func splitSchemaKey(key string) (name, generation string) {
 	at := strings.LastIndexByte(key, '/')
 	return key[:max(at, 0)], key[at+1:]
 }
@@ -65,7 +65,7 @@ func alreadyMoved(s *schema.Schema, key string, op *crdt.Op) bool {
 
 func recreateCollection(key string, doc value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
-		name, _ := collectionNamed(key)
+		name, _ := splitSchemaKey(key)
 		if _, exists := s.Collection(currentName(s, key)); exists {
 			return nil, nil
 		}
@@ -85,7 +85,7 @@ func recreateIndex(key, index string, declared value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		c, exists := s.Described(schema.Replicated, key)
 		if !exists {
-			name, _ := collectionNamed(key)
+			name, _ := splitSchemaKey(key)
 			return nil, failure(CollectionNotFound, "the collection does not exist").in(name, "")
 		}
 		if _, exists := c.IndexNamed(index); exists {
@@ -113,7 +113,7 @@ func (r *Recommit) redeclareAll(ctx context.Context, old *unsentTransaction) (Re
 // schemaConflicts returns a record for each operation of the transaction on the schema.
 func (t *unsentTransaction) schemaConflicts() (out []ConflictRecord) {
 	for _, d := range t.schema {
-		name, _ := collectionNamed(d.key)
+		name, _ := splitSchemaKey(d.key)
 		for i := range d.ops {
 			out = append(out, ConflictRecord{Collection: name, Path: d.ops[i].Path.String(),
 				Lost: ConflictSide{Value: d.ops[i].Value, Present: d.ops[i].Kind != crdt.OpUnset, Stamp: t.stamp}})
@@ -122,6 +122,6 @@ func (t *unsentTransaction) schemaConflicts() (out []ConflictRecord) {
 	return out
 }
 
-func isSchema(ch *codec.Change) bool {
+func isSchemaChange(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == schema.Replicated
 }

@@ -19,14 +19,14 @@ func markShared(p *Prepared) {
 		Ops: []crdt.Op{{Kind: crdt.OpAssign, Path: value.Path{sharedKey}, Value: value.Bool(true)}}})
 }
 
-func marksShared(ch *codec.Change) bool {
+func isSharedMarker(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == sharedKey && len(ch.Ops) == 1
 }
 
-// eachDocument commits the documents of a shared commit again, one transaction each. It returns RecommitRefused if one of them was refused.
-func (r *Recommit) eachDocument(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
+// recommitEachDocument commits the documents of a shared commit again, one transaction each. It returns RecommitRefused if one of them was refused.
+func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
 	records := map[string][][]byte{} // the client's idempotency records by the keys that they list
-	for _, record := range old.client {
+	for _, record := range old.clientRecords {
 		reader := codec.NewReader("idempotency record", record)
 		receipt, _ := readResults(&reader, clock.Stamp{})
 		for _, result := range receipt.Results {
@@ -35,8 +35,8 @@ func (r *Recommit) eachDocument(ctx context.Context, old *unsentTransaction) (Re
 	}
 	worst := RecommitSkipped
 	for i, d := range old.docs {
-		single := &unsentTransaction{stamp: old.stamp, name: old.name + "#" + strconv.Itoa(i), seen: old.seen, docs: []*unsentDocument{d}, client: records[d.key]}
-		outcome, err := r.transaction(ctx, single)
+		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, docs: []*unsentDocument{d}, clientRecords: records[d.key]}
+		outcome, err := r.recommitTransaction(ctx, single)
 		if err != nil {
 			return RecommitSkipped, err
 		}

@@ -23,7 +23,8 @@ type subjectFilter struct {
 	err     error // SubjectMoving if the transaction has to wait
 }
 
-func (s *subjectFilter) closed(key string) bool {
+// shouldDrop reports whether the key's data subject has moved or was erased, and then counts it as dropped. It keeps any other error in s.err.
+func (s *subjectFilter) shouldDrop(key string) bool {
 	err := s.fabric.Scope.CheckSubject(s.view, key)
 	if code := CodeOf(err); code == SubjectErased || code == SubjectMoved {
 		s.dropped++
@@ -37,9 +38,9 @@ func (s *subjectFilter) closed(key string) bool {
 
 // apply filters a transaction. If a document that the transaction wrote or read belongs to a closed subject, the rest cannot be committed.
 func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty bool) {
-	old.docs = slices.DeleteFunc(old.docs, func(d *unsentDocument) bool { return s.closed(d.key) })
+	old.docs = slices.DeleteFunc(old.docs, func(d *unsentDocument) bool { return s.shouldDrop(d.key) })
 	documents := s.dropped
-	if documents > 0 || slices.ContainsFunc(old.reads, func(r strongRead) bool { return s.closed(r.key) }) {
+	if documents > 0 || slices.ContainsFunc(old.reads, func(r strongRead) bool { return s.shouldDrop(r.key) }) {
 		refusal = "it involved a data subject that has moved or was erased since"
 	}
 	s.dropped = documents // reads are not counted
@@ -47,8 +48,8 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 	for _, ch := range old.other {
 		left := 1
 		if ch.Kind == codec.Messages {
-			ch.Data, left = withoutMessages(ch.Data, s.closed)
-		} else if before := s.dropped; ch.Kind == codec.Points && s.points(&ch).Len() == 0 && s.dropped > before {
+			ch.Data, left = withoutMessages(ch.Data, s.shouldDrop)
+		} else if before := s.dropped; ch.Kind == codec.Points && s.filterPoints(&ch).Len() == 0 && s.dropped > before {
 			left = 0
 		}
 		if left > 0 {
@@ -59,21 +60,21 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 	return refusal, len(old.docs)+len(old.other) == 0
 }
 
-// points returns the points of a change that name no closed subject.
-func (s *subjectFilter) points(ch *codec.Change) value.Value {
+// filterPoints returns the points of a change that name no closed subject.
+func (s *subjectFilter) filterPoints(ch *codec.Change) value.Value {
 	list, err := value.Parse(s.fabric.AppendPoints(nil, *ch), storedLimits)
 	if s.err = errors.Join(s.err, err); s.fabric.Scope.Region == "" {
 		return list
 	}
 	return value.Array(slices.DeleteFunc(slices.Clone(list.Items()), func(point value.Value) bool {
 		// The points of a dropped collection cannot be decoded, so they may be of any subject.
-		return point.Kind() != value.KindObject || slices.ContainsFunc(point.Members(), func(m value.Member) bool { return s.closed(m.Value.Str()) })
+		return point.Kind() != value.KindObject || slices.ContainsFunc(point.Members(), func(m value.Member) bool { return s.shouldDrop(m.Value.Str()) })
 	})...)
 }
 
-// transaction commits an old transaction again, or stores it among the conflicts. It drops the writes to closed data subjects,
+// recommitTransaction commits an old transaction again, or stores it among the conflicts. It drops the writes to closed data subjects,
 // and fails while one of its subjects is moving.
-func (r *Recommit) transaction(ctx context.Context, old *unsentTransaction) (outcome RecommitOutcome, err error) {
+func (r *Recommit) recommitTransaction(ctx context.Context, old *unsentTransaction) (outcome RecommitOutcome, err error) {
 	if r.Fabric.Scope.Region == "" {
 		return r.commitOrRefuse(ctx, old, "")
 	}

@@ -69,7 +69,7 @@ func (p *Prepared) enforceReferences(c *Core) error {
 		if n.written || n.shown == n.stored {
 			continue
 		}
-		n.overrule()
+		n.flipVisibility()
 		if err := c.effects(&p.Prepared, n.writing, nil, p.wallMs); err != nil {
 			return err
 		}
@@ -106,10 +106,10 @@ func (v *visibility) checkParents(n *visibilityNode) error {
 func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 	for _, f := range n.collection.ReferencedBy {
 		if f.Unindexed {
-			return unindexedReference(f).in(n.collection.Name, n.key)
+			return unindexedReferenceError(f).in(n.collection.Name, n.key)
 		}
 		first, count := "", 0
-		if err := v.referrers(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
+		if err := v.eachReferrer(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
 			if child.written && !child.exists {
 				return true
 			}
@@ -127,13 +127,13 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 			return err
 		}
 		if count > 0 {
-			return stillReferenced(f, first, count).in(n.collection.Name, n.key)
+			return stillReferencedError(f, first, count).in(n.collection.Name, n.key)
 		}
 	}
 	return nil
 }
 
-func stillReferenced(f *schema.ForeignKey, first string, count int) *Error {
+func stillReferencedError(f *schema.ForeignKey, first string, count int) *Error {
 	others := ""
 	switch {
 	case count == maxCountedReferences:
@@ -144,15 +144,15 @@ func stillReferenced(f *schema.ForeignKey, first string, count int) *Error {
 	return failure(StillReferenced, "%s/%s%s refer to it by %s: remove or change what refers to it first, or in the same transaction", f.From.Name, first, others, f.Name())
 }
 
-// unindexedReference is the error for any removal from the parent collection of a foreign key without an index. A scan for referrers
+// unindexedReferenceError is the error for any removal from the parent collection of a foreign key without an index. A scan for referrers
 // would not make the removal safe: the merge needs the index to find a concurrent reference, and must decide as older locations do.
-func unindexedReference(f *schema.ForeignKey) *Error {
+func unindexedReferenceError(f *schema.ForeignKey) *Error {
 	return failure(StillReferenced, "no document of %s can be removed while the reference %s has no index: the reference on %s has taken the name %s. "+
 		"Drop one of the two references; to keep it, first copy its field to another name and declare it there", f.To.Name, f.Name(), f.Index.Fields[0], f.Index.Name)
 }
 
-// overrule flips the visibility of the record and leaves its CRDT state unchanged.
-func (n *visibilityNode) overrule() {
+// flipVisibility flips the visibility of the record and leaves its CRDT state unchanged.
+func (n *visibilityNode) flipVisibility() {
 	n.record = append([]byte(nil), n.old...)
 	codec.Overrule(n.record)
 	n.exists, n.changed = n.shown, true
@@ -232,7 +232,7 @@ func (m *merging) resolveReferences() error {
 				return err
 			}
 		case n.shown != n.stored:
-			n.overrule()
+			n.flipVisibility()
 			if err := m.finish(n.writing); err != nil {
 				return err
 			}
@@ -249,9 +249,10 @@ func (m *merging) merged(dkey []byte) *crdt.Document {
 	return m.visibility.nodes[string(dkey)].doc
 }
 
-// canFoldRemoved reports whether a removed document of a referenced collection may lose its tombstone. Under the parent rule (see visibility), everything
-// that this location had applied when the document was hidden must have reached all members, or a reference that retains it could still
-// arrive. Under the child rule its orphans must be gone, because the document names the location that removes them.
+// canFoldRemoved reports whether a removed document of a referenced collection may lose its tombstone. If references keep a
+// removed parent visible (the parent rule; see visibility), everything that this location had applied when the document was
+// hidden must have reached all members, or a reference that retains it could still arrive. If a removal hides the children (the
+// child rule), those orphans must be gone, because the tombstone names the location that removes them.
 func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 	stable := c.pub.foldable(d.collection)
 	if !doc.Stable(stable) {
@@ -282,7 +283,7 @@ func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 
 func hasNoOrphans(c *Core, d *writing) (bool, error) {
 	for _, f := range d.collection.ReferencedBy {
-		for _, form := range f.Forms(d.key) {
+		for _, form := range f.ReferenceValues(d.key) {
 			prefix := value.AppendKey(c.keys.OrphanSpace(f.Index.Number), form)
 			if found, err := c.take(prefix, layout.End(prefix), 1); len(found) > 0 || err != nil {
 				return false, err

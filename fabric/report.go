@@ -9,7 +9,7 @@ import (
 
 // Report is the in-memory status of a running fabric. It is sent as JSON to the machines that follow the fabric as read-only replicas.
 type Report struct {
-	// Self, Line and Vector name the copy of the fabric and the entries for which Stable and Watermark hold.
+	// Self, Line and Vector identify the copy of the fabric and the entries to which Stable and Watermark apply.
 	Self      clock.Origin
 	Line      uint32 // changes when a snapshot is installed
 	Vector    clock.Vector
@@ -18,10 +18,10 @@ type Report struct {
 
 	Counters        Counters
 	Arrivals        []Arrival
-	Filled          map[uint32]int64 // Fabric.Filled by the number of the index
+	Filled          map[uint32]int64 // documents that each index build has processed, by index number
 	AwaitsWatermark bool             // expired messages keep the fabric from being idle
 	Refusal         string           // why writes are refused; empty if they are not
-	Unmarked        string           // the text of Fabric.Unmarked
+	Unmarked        string           // the error of Fabric.Unmarked as text
 }
 
 // mirroredGate is the name under which a replica records why the running fabric refuses writes.
@@ -46,7 +46,7 @@ func ReportOf(f *Fabric) (r Report) {
 	return r
 }
 
-// Mirror makes a followed fabric show a report. It leaves a running fabric alone.
+// Mirror copies a report into a followed fabric (a read-only replica). It does nothing to a running fabric.
 func Mirror(followed *Fabric, r Report) {
 	p := followed.pipeline
 	if p.follower == nil {
@@ -91,7 +91,7 @@ func (fl *follower) adoptReport(c *Core) {
 	c.show()
 }
 
-// replace takes over the counts of the running fabric.
+// replace overwrites the counts with those of the running fabric.
 func (a *arrivals) replace(list []Arrival, self clock.Origin) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

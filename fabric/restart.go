@@ -20,10 +20,10 @@ import (
 const RejectedGate = "rejected"
 
 const (
-	// membershipRound is how long all members get to answer before a single answer is enough. Two locations that were evicted
+	// membershipRoundTimeout is how long all members get to answer before a single answer is enough. Two locations that were evicted
 	// together would otherwise confirm each other.
-	membershipRound = time.Second
-	membershipRetry = 20 * time.Millisecond // while replication is not running
+	membershipRoundTimeout = time.Second
+	membershipRetryDelay   = 20 * time.Millisecond // while replication is not running
 )
 
 // mayBeEvicted reports whether a fabric that has just been opened must have its membership confirmed.
@@ -35,7 +35,7 @@ func (ps *Promises) mayBeEvicted() bool {
 // confirmMembership asks the other members until one has answered, or none is left.
 func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 	defer f.pipeline.changed.fire()
-	for timeout := membershipRound; f.Core() == core; {
+	for timeout := membershipRoundTimeout; f.Core() == core; {
 		round, cancel := context.WithTimeout(ctx, timeout)
 		silent, err := f.cfg.Fresh(round)
 		cancel()
@@ -47,9 +47,9 @@ func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 		if errors.Is(err, context.DeadlineExceeded) && len(f.pipeline.outage().Silent) < others {
 			timeout = min(2*timeout, ownershipTimeout) // a member is connected, and may need longer: a late answer is discarded
 		} else {
-			timeout = membershipRound
+			timeout = membershipRoundTimeout
 		}
-		if env.Sleep(ctx, f.cfg.Env.Clock, membershipRetry) != nil {
+		if env.Sleep(ctx, f.cfg.Env.Clock, membershipRetryDelay) != nil {
 			return
 		}
 	}
@@ -64,10 +64,11 @@ func (ps *Promises) AwaitMembership(ctx context.Context, turn rows.Turn) error {
 	if f.Core().promises.owners.unconfirmed.Load() {
 		return waitWithoutTurn(ctx, turn, f.pipeline.awaitMembership)
 	}
-	return f.pipeline.rejection()
+	return f.pipeline.checkNotRejected()
 }
 
-// requireMembership is the prerequisite that this location is not evicted, for a transaction that needs a home.
+// requireMembership returns a function that waits until another member confirms that this location was not evicted. It returns
+// nil if the transaction does not need that.
 func (p *commitPipeline) requireMembership(t *Prepared, _ *commitOptions) acquireFunc {
 	if !t.needs.unconfirmed {
 		return nil
@@ -79,7 +80,7 @@ func (p *commitPipeline) awaitMembership(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, ownershipTimeout)
 	defer cancel()
 	ctx, stop := p.cancelWhen(limited, func() error {
-		if err := p.rejection(); err != nil {
+		if err := p.checkNotRejected(); err != nil {
 			return err
 		}
 		others := len(p.core.Load().state.Load().members.Counted()) - 1
@@ -88,7 +89,7 @@ func (p *commitPipeline) awaitMembership(ctx context.Context) error {
 	defer stop()
 	for {
 		wake := p.changed.wait()
-		if err := p.rejection(); err != nil || !p.core.Load().promises.owners.unconfirmed.Load() {
+		if err := p.checkNotRejected(); err != nil || !p.core.Load().promises.owners.unconfirmed.Load() {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -102,8 +103,8 @@ func (p *commitPipeline) awaitMembership(ctx context.Context) error {
 	}
 }
 
-// rejection returns an error once other members have rejected this location's membership.
-func (p *commitPipeline) rejection() error {
+// checkNotRejected returns an error once other members have rejected this location's membership.
+func (p *commitPipeline) checkNotRejected() error {
 	if p.gate.shown.Load() == nil {
 		return nil
 	}

@@ -120,7 +120,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 	}
 	c.schema = next
 	c.upkeep.pointsTurn++ // invalidates the maintenance of time series that was planned with the old schema
-	if err := c.promises.reviewReferences(old, touched); err != nil {
+	if err := c.promises.recomputeVisibility(old, touched); err != nil {
 		return err
 	}
 	for _, ch := range changes {
@@ -147,7 +147,7 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 		if before == nil {
 			continue
 		}
-		c.streams.endEvents(before, after, &ended)
+		c.streams.dropEventStream(before, after, &ended)
 		if after != nil {
 			c.endIndexes(before, after, &ended)
 			continue
@@ -199,7 +199,7 @@ func readSchemaDocument(c *Core, document schemaDocument, edit *schema.Builder) 
 
 // reloadCollection reads the schema document of one collection again, after the state of an index has changed.
 func reloadCollection(c *Core, coll *schema.Collection) error {
-	reserved, _ := c.schema.Collection(home(coll.Local)) // home names the collection of schema documents
+	reserved, _ := c.schema.Collection(home(coll.Local)) // the function home returns the name of the collection that holds schema documents
 	edit := c.schema.Edit()
 	current, err := readSchemaDocument(c, schemaDocument{coll.Identity(), c.keys.Document(nil, reserved.Number, coll.Key())}, edit)
 	if err != nil {

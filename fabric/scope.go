@@ -49,8 +49,8 @@ func (s Scope) CheckSubject(v *View, key string) error {
 }
 
 // subjectIn returns the data subject of a key of the region.
-func subjectIn(name, key string) (subject string, ok bool) {
-	if of, _ := region.OfKey(key); of != name {
+func subjectIn(regionName, key string) (subject string, ok bool) {
+	if of, _ := region.OfKey(key); of != regionName {
 		return "", false
 	}
 	return region.SubjectOf(key)

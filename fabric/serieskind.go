@@ -157,7 +157,7 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	var closed points.Selector // omits the points of persons who have left the region or were erased: locations delete them at different times
 	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	if v.core.region != "" {
-		closed = func(text string) bool { return isClosedSubject(records.stateOfKey(text)) }
+		closed = func(text string) bool { return isErasedOrMoved(records.stateOfKey(text)) }
 	}
 	sum, counted, err := p.DigestWithout(c.StoredName(), closed)
 	if err = cmp.Or(err, records.err); err != nil {

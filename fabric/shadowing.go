@@ -27,8 +27,7 @@ const (
 	maxUncoveredBytes   = 4 << 20
 )
 
-// unlistedKey is the key of a drop in the changelog that stands for the documents of an uncovered collection beyond those limits.
-// Other drops have no key.
+// unlistedKey marks a changelog entry of type Drop as a placeholder for an uncovered collection that exceeds these limits. Real drops have no key.
 const unlistedKey = "unlisted"
 
 var errUncoveredTooLarge = errors.New("the uncovered collection is too large for the changelog")

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// MessageCount asks how many messages of each selection a stream has in the batches numbered From and higher.
+// MessageCount is a query for the number of a stream's messages that match each selection, in the batches numbered From and higher.
 type MessageCount struct {
 	From       uint64
 	Selections []messages.Selection

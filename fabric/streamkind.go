@@ -54,13 +54,13 @@ type StreamChange struct {
 
 // SetStream returns the schema change for a StreamChange at the time wallMs. Deleted messages do not come back.
 func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
-	publisher, ofEvents := rows.PublisherOf(name)
-	if !ofEvents {
+	publisher, isEvents := rows.PublisherOf(name)
+	if !isEvents {
 		publisher = name
 	}
 	return patchCollection(publisher, func(c *schema.Collection) (value.Value, error) {
 		writer := c
-		if ofEvents && c.EventStream != nil {
+		if isEvents && c.EventStream != nil {
 			c = c.EventStream
 		}
 		if c.Stream == nil {
@@ -73,12 +73,12 @@ func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 		if change.Compact != nil {
 			compact = *change.Compact
 		}
-		if ofEvents && compact {
+		if isEvents && compact {
 			return value.Null(), failure(BadArgument, "the changes of %s are not compacted: read the collection for the latest state", publisher).in(name, "")
 		}
-		option, text := schema.ExtraStream, c.Stream.Changed(retention, compact, wallMs, maxClockOffsetMs)
-		if ofEvents {
-			option, text = schema.ExtraEventsKept, writer.KeepingEvents(text)
+		option, text := schema.ExtraStream, c.Stream.EncodeChanged(retention, compact, wallMs, maxClockOffsetMs)
+		if isEvents {
+			option, text = schema.ExtraEventsKept, writer.EventSettingsText(text)
 		}
 		return value.Object(value.Member{Name: "extra", Value: value.Object(value.Member{Name: option, Value: value.String(text)})}), checkRetention(name, retention)
 	})
@@ -101,16 +101,16 @@ func (streamKind) checkSupports(coll *CollectionSpec, f capability) error {
 	return failure(BadArgument, "%s is a stream: it holds messages, not documents, and cannot have %s", coll.Name, what).in(coll.Name, "")
 }
 
-func noDocuments(coll *schema.Collection, key string) *Error {
+func noDocumentsError(coll *schema.Collection, key string) *Error {
 	return failure(BadArgument, "%s is a stream: it holds messages, which are published and read in order, and no documents", coll.Name).in(coll.Name, key)
 }
 
 func (streamKind) prepare(_ *Core, _ *Prepared, coll *schema.Collection, w Write, _ int) *Error {
-	return noDocuments(coll, w.Key)
+	return noDocumentsError(coll, w.Key)
 }
 
 func (streamKind) checkKeyed(coll *schema.Collection, key string) error {
-	return noDocuments(coll, key)
+	return noDocumentsError(coll, key)
 }
 
 // each visits messages as documents without a key, in order of arrival.
@@ -143,11 +143,11 @@ func (k streamKind) count(v *View, coll *schema.Collection) (n int64, err error)
 		}
 		return k.estimate(v, coll)
 	}
-	err = r.each(0, func(b *Batch) bool { n += messagesIn(b.Data); return true })
+	err = r.each(0, func(b *Batch) bool { n += countMessages(b.Data); return true })
 	return n, err
 }
 
-func messagesIn(batch []byte) int64 {
+func countMessages(batch []byte) int64 {
 	b := codec.ReadMessages(batch)
 	return int64(b.Messages)
 }
@@ -158,9 +158,9 @@ func (streamKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 
 // truncate deletes nothing at once. The messages become invisible, and upkeep deletes them in batches.
 func (streamKind) truncate(m *merging, coll *schema.Collection, _ clock.Stamp, _ clock.Vector, _ *sequencer.Prepared) error {
-	m.core.streams.pass.began = 0 // the next pass is due at once
+	m.core.streams.pass.startedMs = 0 // the next pass is due at once
 	// An unfinished sweep starts again, because this truncation may remove batches that it has kept.
-	delete(m.core.streams.pass.swept, coll.Number)
+	delete(m.core.streams.pass.truncationCursors, coll.Number)
 	return nil
 }
 
@@ -173,7 +173,7 @@ func (streamKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepare
 	}
 	c.deleteSpace(space)
 	for _, letter := range []byte{layout.StatePositions, layout.StateSkipped} {
-		c.deleteSpace(positionsOf(c.keys, letter, dropped.Identity()))
+		c.deleteSpace(positionsPrefix(c.keys, letter, dropped.Identity()))
 	}
 	c.streams.arrived = append(c.streams.arrived, dropped.Number)
 }
@@ -187,7 +187,7 @@ func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) 
 	if err != nil {
 		return 0, err
 	}
-	retentionMs := coll.Stream.Kept().Milliseconds()
+	retentionMs := coll.Stream.EffectiveRetention().Milliseconds()
 	var buffer []byte
 	inRetention := func(stamp clock.Stamp) bool {
 		at := stamp.Time.Millis()
@@ -229,10 +229,10 @@ const (
 
 // streamPass is the progress of one upkeep pass over all streams. The streams share it, so that an idle stream needs no state.
 type streamPass struct {
-	began           int64             // wall ms
-	next            uint32            // number of the next stream; 0 between passes
-	swept           map[uint32]uint64 // by stream number: the batch at which the deletion of truncated messages continues
-	awaitsWatermark bool              // a batch is expired by the wall clock, but not yet by the watermark
+	startedMs         int64             // wall ms
+	next              uint32            // number of the next stream; 0 between passes
+	truncationCursors map[uint32]uint64 // by stream number: the batch at which the deletion of truncated messages continues
+	awaitsWatermark   bool              // a batch is expired by the wall clock, but not yet by the watermark
 }
 
 // maxWatermarkLagMs is how long retention waits for the watermark: the time up to which the log entries of all locations are applied
@@ -242,14 +242,14 @@ const maxWatermarkLagMs = 10_000
 // upkeep deletes expired messages and those that a truncation removed.
 func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	pass := &c.streams.pass
-	if c.streams.cleaned || len(c.openLog) > 0 || pass.next == 0 && pass.began != 0 && wallMs-pass.began < streamPassIntervalMs {
+	if c.streams.cleaned || len(c.openLog) > 0 || pass.next == 0 && pass.startedMs != 0 && wallMs-pass.startedMs < streamPassIntervalMs {
 		return false, nil
 	}
 	if c.cut {
 		return true, nil // an entry that was deleted in this group commit must not be written again
 	}
 	if pass.next == 0 {
-		pass.began, pass.next = max(wallMs, 1), schema.FirstNumber
+		pass.startedMs, pass.next = max(wallMs, 1), schema.FirstNumber
 	}
 	list := c.schema.Streams(pass.next, streamsPerRound)
 	for _, coll := range list {
@@ -282,10 +282,10 @@ type retentionRound struct {
 	globalCutoffMs int64 // the cutoff that holds at every location; 0 until it is computed
 	retentionMs    int64 // of the stream
 	readers        []storedReader
-	needed         uint64 // every reader has passed the batches before this one
+	firstNeeded    uint64 // every reader has passed the batches before this one
 	subscriptions  []globalSubscription
 	deleted        bool // the round deletes a message because of its age
-	failed         error
+	err            error
 	work           sequencer.Prepared
 }
 
@@ -302,14 +302,14 @@ func (k *retentionRound) run() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	k.truncated, k.retentionMs = c.truncated[k.coll.Number], k.coll.Stream.Kept().Milliseconds()
+	k.truncated, k.retentionMs = c.truncated[k.coll.Number], k.coll.Stream.EffectiveRetention().Milliseconds()
 	k.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	sweeping, from := head.Swept.Less(k.truncated), head.First
 	switch {
 	case head.Since != k.coll.Stream.Compact:
 		return true, k.resetCompaction(head)
 	case sweeping:
-		from = max(from, c.streams.pass.swept[k.coll.Number])
+		from = max(from, c.streams.pass.truncationCursors[k.coll.Number])
 	case head.Since != 0:
 		return k.compact(head)
 	}
@@ -322,7 +322,7 @@ func (k *retentionRound) run() (more bool, err error) {
 		if more = b.Number >= next && (size > streamRoundBytes || len(k.work.Deletes) >= 2*upkeepChunk); more {
 			return false // a batch is deleted whole
 		}
-		if k.failed != nil {
+		if k.err != nil {
 			return false
 		}
 		deletes := b.Stamp.Less(k.truncated) || !keptEarlier && head.Since == 0 && k.deletable(b)
@@ -335,22 +335,22 @@ func (k *retentionRound) run() (more bool, err error) {
 			return true
 		}
 		if !b.Stamp.Less(k.truncated) {
-			k.countSkipped(b.Number, messagesIn(b.Data))
-			k.failed = k.stripFromLog(b)
+			k.countSkipped(b.Number, countMessages(b.Data))
+			k.err = k.stripFromLog(b)
 			k.countSkippedGlobal(b)
 		}
 		k.work.Deletes = append(k.work.Deletes, k.log.Deletes(b)...)
-		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -messagesIn(b.Data)})
+		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -countMessages(b.Data)})
 		if head.Next = max(head.Next, next); !keptEarlier {
 			head.First = next
 		}
 		return true
 	})
-	if err = errors.Join(err, k.failed); err != nil {
+	if err = errors.Join(err, k.err); err != nil {
 		return false, err
 	}
 	if sweeping {
-		k.sweep(&head, next, more)
+		k.recordTruncationProgress(&head, next, more)
 	}
 	if sweeping && !more && head.Since != 0 {
 		return true, k.resetCompaction(head) // compaction state refers to deleted messages
@@ -361,18 +361,18 @@ func (k *retentionRound) run() (more bool, err error) {
 	return more, k.finish()
 }
 
-// sweep records the progress of a truncation.
-func (k *retentionRound) sweep(head *messages.Head, next uint64, more bool) {
+// recordTruncationProgress records the progress of a truncation.
+func (k *retentionRound) recordTruncationProgress(head *messages.Head, next uint64, more bool) {
 	pass := &k.core.streams.pass
 	if !more {
 		head.Swept = k.truncated
-		delete(pass.swept, k.coll.Number)
+		delete(pass.truncationCursors, k.coll.Number)
 		return
 	}
-	if pass.swept == nil {
-		pass.swept = map[uint32]uint64{}
+	if pass.truncationCursors == nil {
+		pass.truncationCursors = map[uint32]uint64{}
 	}
-	pass.swept[k.coll.Number] = next
+	pass.truncationCursors[k.coll.Number] = next
 }
 
 // computeCutoff determines which batches are old enough to delete. It waits for an unreachable location only in a compacted
@@ -384,7 +384,7 @@ func (k *retentionRound) computeCutoff(from uint64) error {
 	} else if k.coll.Stream.Compact == 0 && !c.distrusted {
 		now = max(now, k.wallMs-maxWatermarkLagMs)
 	}
-	k.cutoffMs, k.needed = now-k.retentionMs, math.MaxUint64
+	k.cutoffMs, k.firstNeeded = now-k.retentionMs, math.MaxUint64
 	old := false
 	err := k.log.Each(c.db, from, func(b *Batch) bool {
 		old = k.olderThan(b, 1)
@@ -409,7 +409,7 @@ func (k *retentionRound) computeCutoff(from uint64) error {
 func (k *retentionRound) loadReaders() error {
 	var err error
 	k.readers = nil
-	if k.needed, err = k.core.streams.firstHeld(k.coll); err != nil {
+	if k.firstNeeded, err = k.core.streams.firstHeld(k.coll); err != nil {
 		return err
 	}
 	if k.subscriptions, err = k.core.streams.globalSubscriptions(k.coll); err != nil {
@@ -419,7 +419,7 @@ func (k *retentionRound) loadReaders() error {
 		return err
 	}
 	return eachPosition(k.core.db, k.core, k.coll, func(p Position) bool {
-		k.readers, k.needed = append(k.readers, storedReader{Position: p}), min(k.needed, p.Passed)
+		k.readers, k.firstNeeded = append(k.readers, storedReader{Position: p}), min(k.firstNeeded, p.Passed)
 		return true
 	})
 }
@@ -433,9 +433,9 @@ func (k *retentionRound) olderThan(b *Batch, times int64) bool {
 // deletable reports whether a batch has expired and has either been read by all readers or is twice as old as the retention.
 func (k *retentionRound) deletable(b *Batch) bool {
 	neededGlobally := func() bool {
-		return slices.ContainsFunc(k.subscriptions, func(s globalSubscription) bool { return s.needs(b.Stamp) })
+		return slices.ContainsFunc(k.subscriptions, func(s globalSubscription) bool { return s.needsBatch(b.Stamp) })
 	}
-	return k.olderThan(b, 1) && (k.olderThan(b, 2) || b.Number < k.needed && !neededGlobally())
+	return k.olderThan(b, 1) && (k.olderThan(b, 2) || b.Number < k.firstNeeded && !neededGlobally())
 }
 
 // countSkipped counts expired messages as skipped for each reader that has not passed them. After a snapshot is installed, a reader's
@@ -449,11 +449,12 @@ func (k *retentionRound) countSkipped(number uint64, messages int64) {
 	k.deleted = true
 }
 
+// finish adds the readers' counts of skipped messages to the round's changes, and sequences them without a log entry.
 func (k *retentionRound) finish() error {
 	c := k.core
 	for i := range k.readers {
 		if r := &k.readers[i]; r.missed {
-			key := append(positionsOf(c.keys, layout.StateSkipped, k.coll.Identity()), r.Name...)
+			key := append(positionsPrefix(c.keys, layout.StateSkipped, k.coll.Identity()), r.Name...)
 			k.work.Puts = append(k.work.Puts, skippedPut(key, r.Skipped))
 		}
 	}

@@ -16,8 +16,9 @@ import (
 // Messages that expire here are also stripped from the local log, even if another location still needs the entry. That location
 // receives the entry without them and tells its readers how many they missed.
 
-// learnStrippable records permanently that every location of the fabric can read strippable entries; new ones must be able to.
-// Before that is recorded, messages are logged in the older form and stay in the log until all locations have them.
+// learnStrippable records permanently that all members can read strippable log entries, once their feature level shows it. New
+// members must then support them too. Until then, messages are logged in the older form and stay in the log until all locations
+// have them.
 func learnStrippable(f *Fabric) {
 	core := f.Core()
 	if core.streams.strippable.Load() || !hasReplicatedStreams(f) || f.FeatureLevel() < feature.Strippable {
@@ -75,26 +76,26 @@ func (m *merging) stripped(ch *codec.Change) error {
 	}
 	m.out.Puts = append(m.out.Puts, logOf(c, coll).PutTombstone(messages.Tombstone{Stamp: m.entry.Stamp, Hash: payload.Hash}))
 	c.counters.Stripped += uint64(payload.Items)
-	space := positionsOf(c.keys, layout.StateSkipped, coll.Identity())
-	var failed error
+	space := positionsPrefix(c.keys, layout.StateSkipped, coll.Identity())
+	var readErr error
 	err = eachPosition(c.db, c, coll, func(p Position) bool {
 		key := append(space[:len(space):len(space)], p.Name...)
 		var skipped uint64
-		if skipped, failed = skippedAt(c, key); failed == nil {
+		if skipped, readErr = currentSkippedCount(c, key); readErr == nil {
 			put := skippedPut(key, skipped+uint64(payload.Items))
 			m.out.Puts = append(m.out.Puts, put)
 			m.overlay(key, put.Value)
 		}
-		return failed == nil
+		return readErr == nil
 	})
 	if err == nil {
-		err = failed
+		err = readErr
 	}
 	return err
 }
 
-// messagesOf counts the messages that a change published.
-func messagesOf(ch *codec.Change) int64 {
+// countPublished counts the messages that a change published.
+func countPublished(ch *codec.Change) int64 {
 	if ch.Kind == codec.Stripped {
 		payload, _ := codec.DecodePayload(ch.Data)
 		return int64(payload.Items)
@@ -103,8 +104,8 @@ func messagesOf(ch *codec.Change) int64 {
 	return int64(count)
 }
 
-// skippedAt reads how many messages a reader has missed, including the writes of the open group commit.
-func skippedAt(c *Core, key []byte) (uint64, error) {
+// currentSkippedCount reads how many messages a reader has missed, including the writes of the open group commit.
+func currentSkippedCount(c *Core, key []byte) (uint64, error) {
 	data, err := c.current(key)
 	if err != nil || data == nil {
 		return 0, err
@@ -127,7 +128,7 @@ func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 		case k.coll.Local || len(c.members.Counted()) < 2:
 			k.globalCutoffMs = math.MaxInt64
 		case err != nil || !known: // a location that does not know the declaration may keep messages for longer
-			k.globalCutoffMs, k.failed = math.MinInt64, err
+			k.globalCutoffMs, k.err = math.MinInt64, err
 		default:
 			k.globalCutoffMs = c.watermark.Millis() - k.retentionMs
 		}
@@ -167,7 +168,7 @@ func (k *retentionRound) pruneTombstones() (more bool, err error) {
 		work.Deletes = append(work.Deletes, sequencer.Put{Key: k.log.PutTombstone(g).Key})
 		return true
 	})
-	if err = errors.Join(err, k.failed); err != nil || len(work.Deletes) == 0 {
+	if err = errors.Join(err, k.err); err != nil || len(work.Deletes) == 0 {
 		return false, err
 	}
 	work.Puts = []sequencer.Put{{Key: c.keys.State(layout.StateWatermark), Value: layout.Long(nil, uint64(c.watermark))}}

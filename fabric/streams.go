@@ -41,7 +41,7 @@ type Streams struct {
 	arrived []uint32                 // streams that the open group commit has published to or dropped
 	cleaned bool                     // upkeep has deleted batches in the open group
 	pass    streamPass
-	expiry  expiryEvents
+	expiry  expiryScan
 }
 
 // Streams returns the streams of the core.
@@ -158,7 +158,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 		if t.Positions[i].Partition != nil {
 			continue // preparePartitions handles it
 		}
-		if err := p.position(c, &t.Positions[i]); err != nil {
+		if err := p.addPosition(c, &t.Positions[i]); err != nil {
 			err.Index = i
 			return err
 		}
@@ -169,6 +169,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	return nil
 }
 
+// publish validates a batch for one stream and adds it to the transaction.
 func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *Error {
 	for _, other := range p.batches {
 		if other.stream == coll.Number {
@@ -182,7 +183,7 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 	if bad != nil {
 		return bad
 	}
-	batch := p.spans.mark(m.Batch, m.causes)
+	batch := p.spans.attachTraces(m.Batch, m.causes)
 	if c.region != "" && coll.Placement == nil {
 		if batch, count, bad = p.subjectRecords(c).withoutErased(batch); bad != nil || count == 0 {
 			return bad
@@ -307,7 +308,7 @@ func (m *merging) messages(ch *codec.Change) error {
 
 // droppedMessages records messages for a stream that was dropped, as one conflict.
 func (m *merging) droppedMessages(ch *codec.Change, stamp clock.Stamp) {
-	count := messagesOf(ch)
+	count := countPublished(ch)
 	m.conflict(ConflictRecord{Collection: ch.Collection, Reason: "dropped", At: m.wallMs, Lost: ConflictSide{Present: true, Stamp: stamp,
 		Value: value.Object(value.Member{Name: "messages", Value: value.Int(count)})}})
 }

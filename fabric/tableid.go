@@ -19,8 +19,8 @@ type TableID struct {
 // tableOwner is what a table belongs to. An owner that is gone never returns.
 type tableOwner struct {
 	kind byte
-	key  string // by kind: a SubscriptionKey, the identity of a collection, or the random id of a run
-	id   string // of a subscription
+	key  string // by kind: a SubscriptionKey, the identity of a collection, or the random id of a Core
+	id   string // the id of the subscription; empty for other kinds
 }
 
 // The kinds of owner. The letters are stored.
@@ -29,7 +29,7 @@ const (
 	ownedByPosition     = 'p'
 	ownedByCollection   = 'c'
 	ownedByCaller       = 'n'
-	ownedByRun          = 'x' // a run lasts as long as a Core
+	ownedByCore         = 'x' // a scratch table, which lasts as long as the Core that made it
 )
 
 // SubscriptionTable names a replicated table that belongs to a global subscription. declarationKey is the result of SubscriptionKey.
@@ -63,9 +63,9 @@ func LocalTable(name string) TableID {
 	return TableID{name, layout.LocalScope, tableOwner{kind: ownedByCaller}}
 }
 
-func (id TableID) replicated() bool { return id.scope == layout.ReplicatedScope }
+func (id TableID) isReplicated() bool { return id.scope == layout.ReplicatedScope }
 
-// append appends the form that the store and the log have. The name is last, so that tables can be listed by a prefix of it.
+// append appends the encoding that the store and the log use. The name is last, so that tables can be listed by a prefix of it.
 func (id TableID) append(dst []byte) []byte {
 	dst = codec.AppendBytes(append(dst, id.scope, id.owner.kind), id.owner.key)
 	return append(codec.AppendBytes(dst, id.owner.id), id.Name...)
@@ -92,8 +92,10 @@ func (id TableID) cellSpace(keys layout.Keys) []byte {
 	return append(keys.Scope(layout.Cells, id.scope), hash[:tableHashBytes]...)
 }
 
-// local reports whether no other location knows the owner.
-func (o tableOwner) local() bool { return o.kind == ownedByRun || strings.HasSuffix(o.key, "/local") }
+// isLocal reports whether no other location knows the owner.
+func (o tableOwner) isLocal() bool {
+	return o.kind == ownedByCore || strings.HasSuffix(o.key, "/local")
+}
 
 // streamID returns the Collection.ID in the declaration key of a subscription.
 func (o tableOwner) streamID() string {
@@ -106,7 +108,7 @@ func (o tableOwner) goneError() *Error {
 	switch o.kind {
 	case ownedBySubscription:
 		return failure(PartitionMoved, "the subscription of the state table was removed or moved")
-	case ownedByRun:
+	case ownedByCore:
 		return failure(Closed, "the temporary state table was deleted when the fabric was opened again")
 	}
 	return failure(CollectionNotFound, "the collection of the state table was dropped")

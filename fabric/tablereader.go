@@ -15,7 +15,7 @@ type tableReader struct {
 	lookups      kv.Iterator  // for Get; nil before the first
 	idle         []kv.Seeker  // for Scan, which needs one for each level of nesting
 	lower, upper []byte       // buffers for keys
-	next         *tableReader // of the same view
+	next         *tableReader // links the readers of one view
 }
 
 // Reader returns a reader of a table for one goroutine. It is valid until the view is closed. What it reads is not part of a transaction's read set.
@@ -24,7 +24,7 @@ func (ts *Tables) Reader(v *View, id TableID) state.Reader {
 	if v.common != nil {
 		r.store = v.common.Snapshot
 	}
-	if id.owner.kind == ownedByRun && id.owner.key != v.core.tables.run() {
+	if id.owner.kind == ownedByCore && id.owner.key != v.core.tables.coreID() {
 		r.err = id.owner.goneError()
 	}
 	r.next = v.tableReaders.Swap(r)

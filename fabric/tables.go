@@ -30,7 +30,7 @@ type Tables struct {
 	core        *Core
 	cache       *state.Cache
 	replicates  atomic.Bool   // every member has feature.Cells
-	run         func() string // names the owner of this core's scratch tables
+	coreID      func() string // returns the random id that owns this core's scratch tables
 	scratches   atomic.Uint64 // counts the calls of NewScratch
 	collections atomic.Pointer[collectionSet]
 
@@ -48,7 +48,7 @@ func (ts *Tables) load(c *Core, o *Options) (err error) {
 	if ts.core, ts.cache = c, o.StateCache; ts.cache == nil {
 		ts.cache = state.NewCache(state.DefaultCacheBytes)
 	}
-	ts.run = sync.OnceValue(func() string { return strconv.FormatUint(c.random(), 36) })
+	ts.coreID = sync.OnceValue(func() string { return strconv.FormatUint(c.random(), 36) })
 	ts.unstripped = c.keys.Space(nil, layout.Stripping)
 	_, ts.levelStored, err = c.db.Get(c.keys.State(layout.StateCells))
 	ts.replicates.Store(ts.levelStored || !o.Mixed)
@@ -80,7 +80,7 @@ func (ts *Tables) Replicates() bool {
 
 // NewScratch names a new local table that is deleted when the fabric is opened again, or replaced by a snapshot.
 func (ts *Tables) NewScratch() TableID {
-	return TableID{strconv.FormatUint(ts.scratches.Add(1), 36), layout.LocalScope, tableOwner{kind: ownedByRun, key: ts.run()}}
+	return TableID{strconv.FormatUint(ts.scratches.Add(1), 36), layout.LocalScope, tableOwner{kind: ownedByCore, key: ts.coreID()}}
 }
 
 // Open opens a table for its writer, with a reader of the view.
@@ -165,8 +165,8 @@ func (ts *Tables) collectionsOf(s *schema.Schema) *collectionSet {
 // ownerExists reports whether the subscription, collection or Core that owns a table still exists.
 func (ts *Tables) ownerExists(r kv.Reader, s *schema.Schema, o tableOwner) (bool, error) {
 	switch o.kind {
-	case ownedByRun:
-		return o.key == ts.run(), nil
+	case ownedByCore:
+		return o.key == ts.coreID(), nil
 	case ownedByPosition, ownedByCollection:
 		return ts.collectionsOf(s).identities[o.key], nil
 	case ownedBySubscription:
@@ -195,7 +195,7 @@ func (ts *Tables) digest(ctx context.Context, v *View) (uint64, error) {
 		d.sum += xxhash.Sum64(id.append(codec.AppendVarint(nil, size)))
 		space := id.cellSpace(ts.core.keys)
 		return true, each(v.reader, space, layout.End(space), func(key, cell []byte) error {
-			if ts.core.region != "" && id.parksMessages() && bytes.HasPrefix(key[len(space):], id.copyCells()) {
+			if ts.core.region != "" && id.parksMessages() && bytes.HasPrefix(key[len(space):], id.copyPrefix()) {
 				return d.checkContext() // skip copies of messages, which locations erase at different times; the other cells list those messages
 			}
 			d.buffer = append(codec.AppendBytes(d.buffer[:0], key[layout.PrefixLen:]), cell...)

@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	sweepEveryMs    = 1000    // between two searches for state tables without an owner
-	stripRoundBytes = 8 << 20 // of log records that one round reads
+	tableSweepIntervalMs = 1000    // between two searches for state tables without an owner
+	maxStripRoundBytes   = 8 << 20 // bytes of log records that one round reads
 )
 
 // tableSweep is the progress of the search for state tables whose owner, such as a subscription or a collection, is gone.
 type tableSweep struct {
 	cursor []byte // the record at which it continues; nil at the beginning
 	lastMs int64  // wall time of the last round
-	// gone has the missing owners that this pass has met, each with what this location had applied when it first noticed.
-	// goneBefore has those of the previous pass.
-	gone, goneBefore map[tableOwner]clock.Vector
+	// missingOwners maps each missing owner that this pass has found to the vector that this location had applied when it first
+	// noticed. previousMissingOwners is the same for the previous pass.
+	missingOwners, previousMissingOwners map[tableOwner]clock.Vector
 }
 
 // upkeep does a bounded round of garbage collection in the open group commit, and reports whether more is waiting.
@@ -57,7 +57,7 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		if err != nil {
 			return false, corrupt(queued, err)
 		}
-		if more = i == upkeepChunk || size >= stripRoundBytes; more || !c.pub.stable.Covers(stamp) {
+		if more = i == upkeepChunk || size >= maxStripRoundBytes; more || !c.pub.stable.Covers(stamp) {
 			ts.unstripped = queued
 			break
 		}
@@ -79,15 +79,15 @@ func (ts *Tables) stripLog() (more bool, err error) {
 	return more, c.quietly(&work)
 }
 
-// deleteOwnerless looks at some tables, and deletes those whose owner is gone for good.
+// deleteOwnerless examines a bounded number of tables, and deletes those whose owner is permanently removed.
 func (ts *Tables) deleteOwnerless(wallMs int64) (more bool, err error) {
 	c, s := ts.core, &ts.sweep
-	if wallMs >= s.lastMs && wallMs < s.lastMs+sweepEveryMs {
+	if wallMs >= s.lastMs && wallMs < s.lastMs+tableSweepIntervalMs {
 		return false, nil
 	}
 	space, from := c.keys.Space(nil, layout.Tables), s.cursor
 	if from == nil {
-		from, s.gone, s.goneBefore = space, map[tableOwner]clock.Vector{}, s.gone
+		from, s.missingOwners, s.previousMissingOwners = space, map[tableOwner]clock.Vector{}, s.missingOwners
 	}
 	s.cursor, s.lastMs = nil, wallMs
 	work, seen := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}, 0
@@ -114,14 +114,14 @@ func (ts *Tables) deleteOwnerless(wallMs int64) (more bool, err error) {
 // ownerRemovalIsStable reports whether the removal of a missing owner has reached every member. Before that, evicting the
 // location that made the removal can undo it.
 func (ts *Tables) ownerRemovalIsStable(o tableOwner) bool {
-	if o.local() {
+	if o.isLocal() {
 		return true
 	}
 	s := &ts.sweep
-	applied, noticed := s.goneBefore[o]
+	applied, noticed := s.previousMissingOwners[o]
 	if !noticed {
 		applied = ts.core.pub.vector
 	}
-	s.gone[o] = applied
+	s.missingOwners[o] = applied
 	return ts.core.pub.stable.Dominates(applied)
 }

@@ -75,7 +75,7 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 		if err != nil {
 			return failure(BadArgument, "%v", err).from(err)
 		}
-		if !w.Table.replicated() {
+		if !w.Table.isReplicated() {
 			p.localCellBytes += len(data)
 			p.Writers = append(p.Writers, &tableChange{ts, w.Table, change})
 			continue
@@ -145,7 +145,7 @@ func (ts *Tables) merge(out *sequencer.Prepared, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if !id.replicated() || id.owner.kind != ownedBySubscription {
+	if !id.isReplicated() || id.owner.kind != ownedBySubscription {
 		return errors.New("the entry has cells of a state table that does not replicate")
 	}
 	out.Writers, out.ShortLived = append(out.Writers, &tableChange{ts, id, change}), out.ShortLived+len(data)
@@ -179,13 +179,13 @@ func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 	} else {
 		batch.Set(t.id.recordKey(keys), codec.AppendUvarint(nil, uint64(t.Bytes)))
 	}
-	if t.id.replicated() && !stamp.IsZero() {
-		t.tables.noteLogged(batch, stamp)
+	if t.id.isReplicated() && !stamp.IsZero() {
+		t.tables.queueForStripping(batch, stamp)
 	}
 }
 
-// noteLogged queues a log entry with cells for stripping. Such an entry also proves that every member has feature.Cells.
-func (ts *Tables) noteLogged(batch kv.Batch, stamp clock.Stamp) {
+// queueForStripping queues a log entry with cells for stripping. Such an entry also proves that every member has feature.Cells.
+func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	key := codec.AppendStamp(ts.core.keys.Space(nil, layout.Stripping), stamp)
 	batch.Set(key, nil)
 	if ts.unstripped == nil || bytes.Compare(key, ts.unstripped) < 0 {

@@ -39,8 +39,8 @@ func (s commitSpans) end(err error) {
 	}
 }
 
-// mark adds trace contexts to a batch.
-func (s commitSpans) mark(batch []byte, causes causeRuns) []byte {
+// attachTraces adds trace contexts to a batch.
+func (s commitSpans) attachTraces(batch []byte, causes causeRuns) []byte {
 	if s == nil {
 		return batch
 	}

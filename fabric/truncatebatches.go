@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// truncateBatch keeps the transactions of a truncation small, so that other writers are not blocked for long.
-const truncateBatch = 500
+// truncateBatchSize keeps the transactions of a truncation small, so that other writers are not blocked for long.
+const truncateBatchSize = 500
 
 // truncation removes the documents of a collection in many transactions, in key order. It serves collections whose constraints or
 // events apply to each document, and those that are too large for one transaction.
@@ -21,7 +21,7 @@ type truncation struct {
 	removed  int
 }
 
-// truncateInBatches empties a collection. An error says how many documents are gone.
+// truncateInBatches empties a collection. If it fails partway, the error says how many documents were removed.
 func (p *commitPipeline) truncateInBatches(ctx context.Context, coll *Collection) (err error) {
 	if p.betweenGroups(func(core *Core) { err = checkTruncatable(core, coll) }); err != nil {
 		return p.withCode(err)
@@ -33,7 +33,7 @@ func (p *commitPipeline) truncateInBatches(ctx context.Context, coll *Collection
 		return p.withCode(err)
 	}
 	err = t.removeAll(ctx)
-	if patch := withoutSelfReferences(coll); CodeOf(err) == StillReferenced && patch.Len() > 0 {
+	if patch := clearSelfReferencesPatch(coll); CodeOf(err) == StillReferenced && patch.Len() > 0 {
 		// Documents of a later batch refer to those of this one, perhaps in a cycle.
 		if _, err = t.writeAll(ctx, Update, patch); err == nil {
 			err = t.removeAll(ctx)
@@ -72,7 +72,7 @@ func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) 
 			w := NewWrite(op, t.name, d.Key, doc)
 			w.IgnoreAbsent = true
 			writes, size = append(writes, w), size+len(d.Text)
-			return len(writes) < truncateBatch && size < core.limits.BatchBytes/removalBatchDivisor
+			return len(writes) < truncateBatchSize && size < core.limits.BatchBytes/removalBatchDivisor
 		})
 		if err = errors.Join(err, v.Close()); err != nil || len(writes) == 0 {
 			return written, t.pipeline.withCode(err)
@@ -90,8 +90,8 @@ func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) 
 	}
 }
 
-// withoutSelfReferences returns the patch that clears the fields by which the documents of a collection refer to each other.
-func withoutSelfReferences(coll *Collection) value.Value {
+// clearSelfReferencesPatch returns the patch that clears the fields by which the documents of a collection refer to each other.
+func clearSelfReferencesPatch(coll *Collection) value.Value {
 	patch := value.Object()
 	for _, r := range coll.Promises.Reference {
 		if path, _, err := schema.FieldPath(r.Field); err == nil && r.Collection == coll.Name {

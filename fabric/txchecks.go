@@ -108,10 +108,10 @@ func checkUnique(t *Tx, d *writing) error {
 func checkUnreferenced(t *Tx, d *writing) error {
 	for _, f := range d.collection.ReferencedBy {
 		if f.Unindexed {
-			return unindexedReference(f).in(d.collection.Name, d.key)
+			return unindexedReferenceError(f).in(d.collection.Name, d.key)
 		}
 		first, count := "", 0
-		for _, form := range f.Forms(d.key) {
+		for _, form := range f.ReferenceValues(d.key) {
 			err := eachIndexed(t, f.Index, value.AppendKey(nil, form), func(key string) (bool, error) {
 				if f.From.Number == d.collection.Number && key == d.key {
 					return true, nil
@@ -129,7 +129,7 @@ func checkUnreferenced(t *Tx, d *writing) error {
 			}
 		}
 		if count > 0 {
-			return stillReferenced(f, first, count).in(d.collection.Name, d.key)
+			return stillReferencedError(f, first, count).in(d.collection.Name, d.key)
 		}
 	}
 	return nil

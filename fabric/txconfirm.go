@@ -23,7 +23,7 @@ type target struct {
 // txTargets are the targets of a transaction.
 type txTargets struct {
 	list   []target
-	recent []target // named since the last ConfirmRecent
+	recent []target // recorded since the last ConfirmRecent
 	// refused has an entry for each target. It is true while the last write has not succeeded and the home has not confirmed that outcome.
 	refused map[target]bool
 }
@@ -64,8 +64,9 @@ func (s *txTargets) unchanged(writes []Write) []target {
 	return slices.DeleteFunc(slices.Clone(s.list), func(tgt target) bool { return written[[2]string{tgt.collection.Name, tgt.key}] })
 }
 
-// Confirm is for a transaction that has failed before its commit. It returns nil when the failure may be reported: it does not come from a
-// stale copy of a strong document, or from a state that a crash could undo. After Conflict the caller runs the transaction again.
+// Confirm checks that the failure of a transaction before its commit may be reported. It returns nil if the failure comes
+// neither from a stale copy of a strong document nor from a state that a crash could undo. After Conflict the caller runs the
+// transaction again.
 func (t *Tx) Confirm(ctx context.Context, turn rows.Turn) error {
 	err := t.confirm(ctx, turn, t.targets.list, t.options.ConfirmReads)
 	if CodeOf(err) == BadArgument { // the transaction scanned, perhaps only to check a unique key; its own error is more useful

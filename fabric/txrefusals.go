@@ -55,8 +55,8 @@ func (r *Refusals) count(code Code, collection, key string) (ofKind, ofCollectio
 	return ofKind, ofCollection, ofDocument
 }
 
-// CheckIn turns on immediate checks in a new transaction, for the writes that the refusals cover.
-func (r *Refusals) CheckIn(t *Tx) {
+// EnableChecks turns on immediate checks in a new transaction, for the writes that the refusals cover.
+func (r *Refusals) EnableChecks(t *Tx) {
 	if len(*r) > 0 {
 		t.checks.immediate, t.checks.only = true, r
 	}

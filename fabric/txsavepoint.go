@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/overlay"
 )
 
-// Savepoint is a state of a transaction to which it can return. What was read since then still counts as read. A transaction has one at a time.
+// Savepoint is a state to which a transaction can roll back. Reads after it stay in the read set. A transaction has one savepoint at a time.
 type Savepoint struct {
 	tx        *Tx
 	changes   overlay.Version

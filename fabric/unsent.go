@@ -72,9 +72,9 @@ type overwrite struct {
 
 // overwriteTracer walks the history backwards to find the values that entries overwrote.
 type overwriteTracer struct {
-	open  map[documentID][]overwrite
-	names map[[2]string]bool            // collection and key of documents that are or were open
-	found map[clock.Time][]codec.Change // the overwritten values, by the entry that overwrote them
+	unresolved map[documentID][]overwrite
+	names      map[[2]string]bool            // collection and key of the documents that are or were in unresolved
+	found      map[clock.Time][]codec.Change // the overwritten values, by the entry that overwrote them
 }
 
 // traceOverwritten finds the values that this location's entries after a time overwrote.
@@ -95,10 +95,10 @@ func traceOverwritten(v *View, after clock.Time) (map[clock.Time][]codec.Change,
 		for i := len(record.Transactions) - 1; i >= 0; i-- {
 			stamp := record.Transactions[i].Stamp
 			own := stamp.Origin == v.state.self && stamp.Time > after
-			if stamp.IsZero() || !own && !t.concerned(record.Transactions[i].Changes) {
+			if stamp.IsZero() || !own && !t.touchesTracedDocument(record.Transactions[i].Changes) {
 				continue
 			}
-			size, err := t.entry(v, stamp, own)
+			size, err := t.traceEntry(v, stamp, own)
 			if err != nil {
 				return nil, err
 			}
@@ -108,7 +108,7 @@ func traceOverwritten(v *View, after clock.Time) (map[clock.Time][]codec.Change,
 	return t.found, it.Err()
 }
 
-func (t *overwriteTracer) concerned(changes []changelog.Change) bool {
+func (t *overwriteTracer) touchesTracedDocument(changes []changelog.Change) bool {
 	for i := range changes {
 		if t.names[[2]string{changes[i].Name, changes[i].Key}] {
 			return true
@@ -117,9 +117,9 @@ func (t *overwriteTracer) concerned(changes []changelog.Change) bool {
 	return false
 }
 
-// entry reads one log entry for the values that later entries overwrote. If own is true, the paths that this entry overwrote are
+// traceEntry reads one log entry for the values that later entries overwrote. If own is true, the paths that this entry overwrote are
 // traced too.
-func (t *overwriteTracer) entry(v *View, stamp clock.Stamp, own bool) (size int, err error) {
+func (t *overwriteTracer) traceEntry(v *View, stamp clock.Stamp, own bool) (size int, err error) {
 	lkey := v.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	data, found, err := v.reader.Get(lkey)
 	if err != nil || !found {
@@ -141,8 +141,8 @@ func (t *overwriteTracer) entry(v *View, stamp clock.Stamp, own bool) (size int,
 		id := documentID{ch.Collection, ch.Generation, ch.Key}
 		t.resolve(id, ch.Ops)
 		for j := range ch.Ops {
-			if own && replaces(ch.Ops[j].Kind) {
-				t.open[id] = append(t.open[id], overwrite{stamp.Time, ch.Ops[j].Path})
+			if own && isOverwrite(ch.Ops[j].Kind) {
+				t.unresolved[id] = append(t.unresolved[id], overwrite{stamp.Time, ch.Ops[j].Path})
 				t.names[[2]string{ch.Collection, ch.Key}] = true
 			}
 		}
@@ -150,10 +150,10 @@ func (t *overwriteTracer) entry(v *View, stamp clock.Stamp, own bool) (size int,
 	return len(data), nil
 }
 
-// resolve records the values that operations left at the open paths of a document.
+// resolve records the values that operations left at the unresolved paths of a document.
 func (t *overwriteTracer) resolve(id documentID, ops []crdt.Op) {
 	var unresolved []overwrite
-	for _, w := range t.open[id] {
+	for _, w := range t.unresolved[id] {
 		affected := false
 		for i := len(ops) - 1; i >= 0 && !affected; i-- {
 			var before crdt.Op
@@ -167,13 +167,13 @@ func (t *overwriteTracer) resolve(id documentID, ops []crdt.Op) {
 			unresolved = append(unresolved, w)
 		}
 	}
-	if t.open[id] = unresolved; unresolved == nil {
-		delete(t.open, id)
+	if t.unresolved[id] = unresolved; unresolved == nil {
+		delete(t.unresolved, id)
 	}
 }
 
-// replaces reports whether an operation overwrites the previous value. The other operations modify it.
-func replaces(kind crdt.OpKind) bool {
+// isOverwrite reports whether an operation overwrites the previous value. The other operations modify it.
+func isOverwrite(kind crdt.OpKind) bool {
 	switch kind {
 	case crdt.OpInsert, crdt.OpAssign, crdt.OpUnset, crdt.OpMulti, crdt.OpSeal:
 		return true

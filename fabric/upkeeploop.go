@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	upkeepInterval    = 250 * time.Millisecond
-	idleRenew         = 20 // rounds of upkeep between renewals of the ceiling while idle
-	idleInterval      = idleRenew * upkeepInterval
-	idleAloneInterval = 10 * time.Minute // replaces idleInterval in a fabric without other members
+	upkeepInterval       = 250 * time.Millisecond
+	roundsPerIdleRenewal = 20 // rounds of upkeep between renewals of the ceiling while idle
+	idleInterval         = roundsPerIdleRenewal * upkeepInterval
+	idleAloneInterval    = 10 * time.Minute // replaces idleInterval in a fabric without other members
 )
 
 // upkeepLoop runs background maintenance and renews the clock's ceiling (the durable upper bound of its stamps): often while the fabric is in use,
@@ -35,7 +35,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		}
 		learnStrippable(f)
 		f.Core().tables.Replicates() // refreshes the flag, which the round persists once it is true
-		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%idleRenew == 0
+		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0
 		for more := true; more && ctx.Err() == nil; {
 			more = f.upkeepRound(renew)
 			more = f.pointsRound() || more
@@ -130,7 +130,7 @@ func isIdle(f *Fabric) bool {
 		return false
 	}
 	for _, coll := range state.schema.WithUpkeep() {
-		if coll.Expiring() || coll.Series != nil || len(coll.PendingEscrow) > 0 || len(pendingOf(coll)) > 0 {
+		if coll.Expiring() || coll.Series != nil || len(coll.PendingEscrow) > 0 || len(pendingPromises(coll)) > 0 {
 			return false
 		}
 	}

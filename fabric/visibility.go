@@ -25,11 +25,11 @@ import (
 // The caller adds the written documents and calls decide, which follows references only from documents whose visibility
 // changes.
 type visibility struct {
-	core     *Core
-	get      func(dkey []byte) ([]byte, error) // the present record of a document
-	noteRead func(hash uint64)                 // records a read; nil where no commit can intervene
-	inOrder  bool                              // reads include the open group commit
-	nodes    map[string]*visibilityNode
+	core       *Core
+	get        func(dkey []byte) ([]byte, error) // the present record of a document
+	recordRead func(hash uint64)                 // records a read; nil where no commit can intervene
+	inOrder    bool                              // reads include the open group commit
+	nodes      map[string]*visibilityNode
 	// open lists the nodes whose visibility may change. referring indexes the same nodes by the store key of their parents.
 	open      []*visibilityNode
 	referring map[string][]*visibilityNode
@@ -48,7 +48,7 @@ type visibilityNode struct {
 }
 
 func newVisibility(c *Core, get func([]byte) ([]byte, error), note func(uint64), inOrder bool) *visibility {
-	return &visibility{core: c, get: get, noteRead: note, inOrder: inOrder, nodes: map[string]*visibilityNode{}, referring: map[string][]*visibilityNode{}}
+	return &visibility{core: c, get: get, recordRead: note, inOrder: inOrder, nodes: map[string]*visibilityNode{}, referring: map[string][]*visibilityNode{}}
 }
 
 // add adds a document that was written. doc may be nil if d already holds the new state.
@@ -62,19 +62,19 @@ func (v *visibility) add(d *writing, doc *crdt.Document) {
 	if n.doc, n.alive = doc, d.exists; doc != nil {
 		n.alive, n.value = doc.Exists(), doc.HiddenView(d.collection.CRDT)
 	}
-	v.refer(n)
+	v.indexReferences(n)
 }
 
-// consider opens a node, so that its visibility is decided again.
-func (v *visibility) consider(n *visibilityNode) {
+// openNode adds a node to v.open, so that its visibility is decided again.
+func (v *visibility) openNode(n *visibilityNode) {
 	if !n.opened {
 		v.open = append(v.open, n)
-		v.refer(n)
+		v.indexReferences(n)
 	}
 }
 
-// refer records the references of an open node, and assumes that it is visible if it exists.
-func (v *visibility) refer(n *visibilityNode) {
+// indexReferences records the references of an open node, and assumes that it is visible if it exists.
+func (v *visibility) indexReferences(n *visibilityNode) {
 	n.opened, n.shown = true, n.alive
 	for _, f := range n.collection.References {
 		if key, ok := f.Target(n.value); ok {
@@ -94,8 +94,8 @@ func (v *visibility) node(coll *schema.Collection, key string) (*visibilityNode,
 	if err != nil {
 		return nil, err
 	}
-	if v.noteRead != nil {
-		v.noteRead(guard(dkey))
+	if v.recordRead != nil {
+		v.recordRead(guard(dkey))
 	}
 	n := &visibilityNode{writing: &writing{collection: coll, key: key, dkey: dkey}}
 	if err := n.before(record); err != nil {
@@ -124,14 +124,14 @@ func (v *visibility) decide() error {
 func (v *visibility) applyChildRule() error {
 	for i := 0; i < len(v.open); i++ {
 		if n := v.open[i]; n.alive && !n.stored {
-			if err := v.children(n, layout.Orphans, v.consider); err != nil {
+			if err := v.eachChild(n, layout.Orphans, v.openNode); err != nil {
 				return err
 			}
 		}
 	}
 	queue := append([]*visibilityNode(nil), v.open...)
 	requeue := func(n *visibilityNode) {
-		v.consider(n)
+		v.openNode(n)
 		queue = append(queue, n)
 	}
 	for len(queue) > 0 {
@@ -149,7 +149,7 @@ func (v *visibility) applyChildRule() error {
 		}
 		if !n.childRuleDone {
 			n.childRuleDone = true
-			if err := v.children(n, layout.Indexes, requeue); err != nil {
+			if err := v.eachChild(n, layout.Indexes, requeue); err != nil {
 				return err
 			}
 		}
@@ -157,13 +157,13 @@ func (v *visibility) applyChildRule() error {
 	return nil
 }
 
-// children visits the existing documents that refer to n under the child rule.
-func (v *visibility) children(n *visibilityNode, space byte, visit func(*visibilityNode)) error {
+// eachChild visits the existing documents that refer to n under the child rule.
+func (v *visibility) eachChild(n *visibilityNode, space byte, visit func(*visibilityNode)) error {
 	for _, f := range n.collection.ReferencedBy {
 		if !f.HideChild {
 			continue
 		}
-		if err := v.referrers(f, n.key, space, func(child *visibilityNode) bool {
+		if err := v.eachReferrer(f, n.key, space, func(child *visibilityNode) bool {
 			if child.alive {
 				visit(child)
 			}
@@ -203,9 +203,9 @@ func (v *visibility) applyParentRule() error {
 			n.parentRuleDone, n.shown = true, false
 			queue = append(queue, n)
 		}
-		if err := v.parents(n, func(parent *visibilityNode) {
+		if err := v.eachParent(n, func(parent *visibilityNode) {
 			if !parent.alive && parent.old != nil {
-				v.consider(parent)
+				v.openNode(parent)
 			}
 		}); err != nil {
 			return err
@@ -218,13 +218,13 @@ func (v *visibility) applyParentRule() error {
 			continue
 		}
 		var err error
-		if n.shown, err = v.retained(n); err != nil {
+		if n.shown, err = v.isRetained(n); err != nil {
 			return err
 		}
 		if !n.shown {
 			continue
 		}
-		if err := v.parents(n, func(parent *visibilityNode) {
+		if err := v.eachParent(n, func(parent *visibilityNode) {
 			if parent.parentRuleDone && !parent.shown {
 				queue = append(queue, parent)
 			}
@@ -235,8 +235,8 @@ func (v *visibility) applyParentRule() error {
 	return nil
 }
 
-// parents visits the documents that n refers to, or referred to before, under the parent rule.
-func (v *visibility) parents(n *visibilityNode, visit func(*visibilityNode)) error {
+// eachParent visits the documents that n refers to, or referred to before, under the parent rule.
+func (v *visibility) eachParent(n *visibilityNode, visit func(*visibilityNode)) error {
 	for _, f := range n.collection.References {
 		if f.HideChild {
 			continue
@@ -264,8 +264,8 @@ func (v *visibility) parents(n *visibilityNode, visit func(*visibilityNode)) err
 	return nil
 }
 
-// retained reports whether a shown document refers to a removed one, which was removed after the reference was declared.
-func (v *visibility) retained(n *visibilityNode) (held bool, err error) {
+// isRetained reports whether a shown document refers to a removed one, which was removed after the reference was declared.
+func (v *visibility) isRetained(n *visibilityNode) (held bool, err error) {
 	removed, err := n.removedAt()
 	for _, f := range n.collection.ReferencedBy {
 		if err != nil || held {
@@ -274,7 +274,7 @@ func (v *visibility) retained(n *visibilityNode) (held bool, err error) {
 		if f.HideChild || removed <= f.Since {
 			continue
 		}
-		err = v.referrers(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
+		err = v.eachReferrer(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
 			held = child.shown
 			return !held
 		})
@@ -297,9 +297,9 @@ func (n *visibilityNode) removedAt() (clock.Time, error) {
 	return doc.Root().Stamp.Time, nil
 }
 
-// referrers visits the documents that refer to a key through a foreign key, until visit returns false. It covers the open nodes
+// eachReferrer visits the documents that refer to a key through a foreign key, until visit returns false. It covers the open nodes
 // and the stored entries of one key space, Indexes or Orphans.
-func (v *visibility) referrers(f *schema.ForeignKey, key string, space byte, visit func(*visibilityNode) bool) error {
+func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, visit func(*visibilityNode) bool) error {
 	parent := v.core.keys.Document(nil, f.To.Number, key)
 	refers := func(n *visibilityNode) bool {
 		to, ok := f.Target(n.value)
@@ -335,10 +335,10 @@ func (v *visibility) referrers(f *schema.ForeignKey, key string, space byte, vis
 			})
 		}
 	}
-	for _, form := range f.Forms(key) {
+	for _, form := range f.ReferenceValues(key) {
 		prefix := value.AppendKey(layout.Number(v.core.keys.Space(nil, space), f.Index.Number), form)
-		if v.noteRead != nil {
-			v.noteRead(guard(prefix))
+		if v.recordRead != nil {
+			v.recordRead(guard(prefix))
 		}
 		if !more {
 			return nil

@@ -13,13 +13,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// ErrUnsent is wrapped in an error of CallKept if the peer has certainly not received the call, so that a retry is safe.
+// ErrUnsent is wrapped in an error of CallPooled if the peer has certainly not received the call, so that a retry is safe.
 var ErrUnsent = errors.New("mesh: the call was not sent")
 
 // connIdleTimeout is the minimum idle time before a pooled connection is closed.
 const connIdleTimeout = time.Minute
 
-// connPool holds the connections that CallKept reuses.
+// connPool holds the connections that CallPooled reuses.
 type connPool struct {
 	mu    sync.Mutex
 	conns map[string]*pooledConn // by address
@@ -34,8 +34,8 @@ type pooledConn struct {
 	retired bool               // takes no new calls; the last call closes it
 }
 
-// CallKept is Call for frequent calls: it keeps the connection, which saves two round trips and a handshake each time. ctx needs a deadline.
-func (t *Transport) CallKept(ctx context.Context, to Peer, method string, body []byte) ([]byte, error) {
+// CallPooled is like Call, but reuses a pooled connection, which saves two round trips and a handshake each time. ctx needs a deadline.
+func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body []byte) ([]byte, error) {
 	if len(method) > maxMethod || len(body) > MaxCall {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, ErrTooLarge)
 	}

@@ -22,16 +22,16 @@ func TestKeptCallsShareAConnectionAndTellWhatWasNotSent(t *testing.T) {
 		return []byte(address), err
 	}})
 	to := Peer{Name: "b", Address: listen(t, b)}
-	first, err := a.CallKept(t.Context(), to, "address", nil)
+	first, err := a.CallPooled(t.Context(), to, "address", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if second, err := a.CallKept(t.Context(), to, "address", nil); err != nil || string(second) != string(first) {
+	if second, err := a.CallPooled(t.Context(), to, "address", nil); err != nil || string(second) != string(first) {
 		t.Errorf("calls came from %s and %s, %v", first, second, err)
 	}
 	failed := make(chan error)
 	go func() {
-		_, err := a.CallKept(t.Context(), to, "hang", nil)
+		_, err := a.CallPooled(t.Context(), to, "hang", nil)
 		failed <- err
 	}()
 	<-arrived
@@ -39,7 +39,7 @@ func TestKeptCallsShareAConnectionAndTellWhatWasNotSent(t *testing.T) {
 	if err := <-failed; err == nil || errors.Is(err, ErrUnsent) {
 		t.Errorf("a call that was broken off: %v", err)
 	}
-	if _, err := a.CallKept(t.Context(), to, "address", nil); !errors.Is(err, ErrUnsent) {
+	if _, err := a.CallPooled(t.Context(), to, "address", nil); !errors.Is(err, ErrUnsent) {
 		t.Errorf("a call to a location that is gone: %v", err)
 	}
 }
@@ -82,7 +82,7 @@ func TestFailedKeptCallLeavesNoGoroutine(t *testing.T) {
 	defer closeTransport(t, a)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if _, err := a.CallKept(ctx, to, "address", nil); err == nil {
+	if _, err := a.CallPooled(ctx, to, "address", nil); err == nil {
 		t.Fatal("a location that is gone has answered")
 	}
 	select {

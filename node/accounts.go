@@ -44,13 +44,13 @@ type followerTally struct {
 	closed bool
 }
 
-func (t *followerTally) update(http web_.Tally, devices mqtt.Tally) {
+func (t *followerTally) update(http web_.Tally, mqttTally mqtt.Tally) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.set(http, devices)
+	t.set(http, mqttTally)
 }
 
-// close takes the follower out of the gauges, and leaves its share of the counters.
+// close removes the follower's share from the gauges, but keeps its share of the counters.
 func (t *followerTally) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,13 +59,13 @@ func (t *followerTally) close() {
 }
 
 // set adds the change since the previous report to the owner's metrics. The caller holds t.mu.
-func (t *followerTally) set(http web_.Tally, devices mqtt.Tally) {
+func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 	if t.closed {
 		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed, Refused: http.Queries.Refused}
 	}
 	t.web.server.AddTally(&http, &t.http)
-	t.web.mqtt.AddTally(devices, t.mqtt)
-	t.http, t.mqtt = http, devices
+	t.web.mqtt.AddTally(mqttTally, t.mqtt)
+	t.http, t.mqtt = http, mqttTally
 }
 
 // collectAccounts takes the reports of a follower until its connection ends. Call it before the connection starts.
@@ -122,7 +122,7 @@ func reportAccounts(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
 	conn.Listen(topicTotals, r.applyTotals)
 	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) { return nil, r.flush(ctx) })
-	rpc.HandleJSON(conn, callScrape, func(ctx context.Context, s scrapeRequest) ([]scrapedSeries, error) { return s.answer(ctx, n) })
+	rpc.HandleJSON(conn, callScrape, func(ctx context.Context, s scrapeRequest) ([]scrapedSeries, error) { return s.collect(ctx, n) })
 	n.go_(r.relayAudit)
 	n.go_(func(ctx context.Context) {
 		for env.Sleep(ctx, n.env.Clock, usageInterval) == nil {

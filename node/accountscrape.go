@@ -49,8 +49,8 @@ func (c fabricCollector) collectDelegated(to chan<- prometheus.Metric, delegate 
 	}
 }
 
-// answer collects the metrics on the delegate. It leaves out the fabrics that have moved away since the request was made.
-func (r scrapeRequest) answer(ctx context.Context, delegate *Node) (all []scrapedSeries, err error) {
+// collect collects the metrics on the delegate. It leaves out the fabrics that have moved away since the request was made.
+func (r scrapeRequest) collect(ctx context.Context, delegate *Node) (all []scrapedSeries, err error) {
 	if err := delegate.routes.Sync(ctx); err != nil { // the caller's rights may just have changed
 		return nil, err
 	}

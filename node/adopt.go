@@ -24,11 +24,11 @@ import (
 // adopt joins a fabric that the directory, the replicated list of fabrics and their locations, assigns to this location.
 // A comparison is one round of reconciling the local fabrics with the directory.
 func (c comparison) adopt(ctx context.Context, l listing.Listing) {
-	c.decide(ctx, l.ID, true, func(ctx context.Context) error { return c.node.adoptNow(ctx, l) })
+	c.startJoinOrWithdrawal(ctx, l.ID, true, func(ctx context.Context) error { return c.node.registerAndJoin(ctx, l) })
 }
 
-// decide runs a join or a withdrawal in the background, at most one per fabric.
-func (c comparison) decide(ctx context.Context, id string, isJoin bool, work func(context.Context) error) {
+// startJoinOrWithdrawal runs a join or a withdrawal in the background, at most one per fabric.
+func (c comparison) startJoinOrWithdrawal(ctx context.Context, id string, isJoin bool, work func(context.Context) error) {
 	n := c.node
 	ctx, cancel := context.WithTimeout(ctx, adoptTimeout)
 	n.mu.Lock()
@@ -85,7 +85,7 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 			continue
 		}
 		done = false
-		c.decide(ctx, reg.ID, false, func(ctx context.Context) error {
+		c.startJoinOrWithdrawal(ctx, reg.ID, false, func(ctx context.Context) error {
 			if n.fabricByID(reg.ID) != nil {
 				return nil // the join reply arrived after all
 			}
@@ -152,8 +152,8 @@ func (n *Node) awaitAdopted(ctx context.Context, id string) error {
 
 const adoptTimeout = 30 * time.Second
 
-// adoptNow registers a fabric, unless an earlier attempt has done so, and joins it.
-func (n *Node) adoptNow(ctx context.Context, l listing.Listing) error {
+// registerAndJoin registers a fabric, unless an earlier attempt has done so, and joins it.
+func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	reg, registered, err := n.registry.fabric(l.ID)
 	if err != nil {
 		return err

@@ -25,9 +25,9 @@ func TestSnapshotWithoutAForgottenFabricIsRefused(t *testing.T) {
 	snapshot := db.Snapshot()
 	defer func() { must(snapshot.Close()) }()
 	must(r.remove("shop"))
-	must(checkNotForgotten(snapshot, db))
+	must(checkSnapshotHasFabrics(snapshot, db))
 	must(db.Forget(prefix, layout.End(prefix)))
-	if checkNotForgotten(snapshot, db) == nil {
+	if checkSnapshotHasFabrics(snapshot, db) == nil {
 		t.Error("the snapshot is accepted")
 	}
 }

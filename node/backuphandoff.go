@@ -131,21 +131,21 @@ func (b *backups) resume(db *store) error {
 
 // closeStore closes the store, and leaves the handoff, if there is one, to the next shipper.
 func (b *backups) closeStore(db *store, h *backup.Handoff) (err error) {
-	var lost error
+	var handoffErr error
 	switch {
 	case h == nil:
 		err = db.Close()
 	case db.folder == nil:
-		lost = announceHandoff(b.unrecorded, *h)
+		handoffErr = announceHandoff(b.unrecorded, *h)
 		err = db.Close()
 	default:
 		lastLog := db.folder.fingerprint().NewestLog
 		if err = db.Close(); err == nil {
-			lost = db.folder.save(*h, lastLog)
+			handoffErr = db.folder.save(*h, lastLog)
 		}
 	}
-	if lost != nil {
-		b.log.Warn("the backup has a gap from now until the snapshot after the next start", "error", lost)
+	if handoffErr != nil {
+		b.log.Warn("the backup has a gap from now until the snapshot after the next start", "error", handoffErr)
 	}
 	return err
 }

@@ -40,7 +40,7 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 	encrypted, _ := db.Encryption()
 	b.shipper = backup.NewShipper(backup.Config{DB: db.writer, Store: backup.StoreInfo{Format: pebble.FormatVersion, Encrypted: encrypted}, Env: e, Log: log,
 		Repository: b.repository, LogInterval: c.LogInterval, SnapshotInterval: c.SnapshotInterval, Retention: c.Retention, BufferBytes: c.Buffer,
-		CheckSnapshot: func(state kv.Reader) error { return checkNotForgotten(state, db) },
+		CheckSnapshot: func(state kv.Reader) error { return checkSnapshotHasFabrics(state, db) },
 		GapStartMs:    newRegistry(db).timeAt(backupGapKey),
 		SaveGapStart: func(timeMs int64) {
 			if err := newRegistry(db).put(backupGapKey, timeMs); err != nil {
@@ -59,13 +59,13 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 	return b, nil
 }
 
-// checkNotForgotten refuses a snapshot that has lost a fabric: the destruction of a data key removes its data even from open snapshots.
-func checkNotForgotten(snapshot, present kv.Reader) error {
+// checkSnapshotHasFabrics refuses a snapshot that has lost a fabric: the destruction of a data key removes its data even from open snapshots.
+func checkSnapshotHasFabrics(snapshot, current kv.Reader) error {
 	before, err := readRegistrations(snapshot)
 	if err != nil {
 		return err
 	}
-	now, err := readRegistrations(present)
+	now, err := readRegistrations(current)
 	if err != nil {
 		return err
 	}

@@ -19,10 +19,10 @@ import (
 
 const (
 	balanceInterval = 10 * time.Second
-	// A fabric is left alone for these times after a move, and after one that its open transactions have prevented.
-	stayAfterMove    = 5 * time.Minute
-	stayAfterRefusal = time.Minute
-	// commitCost stands for the work behind a commit that no request accounts for: replication, pipelines, triggers.
+	// The balancer does not move a fabric for this long after a move, or after an attempt that its open transactions have prevented.
+	cooldownAfterMove    = 5 * time.Minute
+	cooldownAfterRefusal = time.Minute
+	// commitCost is the estimated CPU time per commit of the work that no request accounts for: replication, pipelines, triggers.
 	commitCost = 50 * time.Microsecond
 )
 
@@ -49,10 +49,10 @@ func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []
 
 // balancer measures the machines, and moves fabrics away from a busy one. It also serves the operator's moves.
 type balancer struct {
-	delegator *delegator
-	previous  map[string]loadSample // by machine; only run uses it
-	busy      sync.Map              // machine name to the share of its cores that it used in the last interval
-	notBefore sync.Map              // fabric id to the monotonic time from which it may move again
+	delegator   *delegator
+	previous    map[string]loadSample // by machine; only run uses it
+	utilization sync.Map              // machine name to the share of its cores that it used in the last interval
+	notBefore   sync.Map              // fabric id to the monotonic time from which it may move again
 }
 
 func (b *balancer) run(ctx context.Context) {
@@ -74,16 +74,16 @@ func (b *balancer) measure() (machines []balance.Machine) {
 	}
 	previous := b.previous
 	b.previous = map[string]loadSample{}
-	b.busy.Clear()
+	b.utilization.Clear()
 	add := func(name string, cores int, now loadSample) {
 		b.previous[name] = now
 		before, known := previous[name]
 		if !known || now.At <= before.At || now.Processor < before.Processor { // it is new, or has restarted
 			return
 		}
-		m := balance.Machine{Name: name, Cores: float64(cores), Fabrics: b.weigh(before, now)}
+		m := balance.Machine{Name: name, Cores: float64(cores), Fabrics: b.fabricWeights(before, now)}
 		m.Busy = min(1, float64(now.Processor-before.Processor)/float64(now.At-before.At)/m.Cores)
-		b.busy.Store(name, m.Busy)
+		b.utilization.Store(name, m.Busy)
 		machines = append(machines, m)
 	}
 	add(n.cfg.Machine.Name, usableCores(), n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all()))
@@ -93,8 +93,8 @@ func (b *balancer) measure() (machines []balance.Machine) {
 	return machines
 }
 
-// weigh returns the fabrics that used CPU time between two samples of a machine, with that time as their weight.
-func (b *balancer) weigh(before, now loadSample) (fabrics []balance.Fabric) {
+// fabricWeights returns the fabrics that used CPU time between two samples of a machine, with that time as their weight.
+func (b *balancer) fabricWeights(before, now loadSample) (fabrics []balance.Fabric) {
 	for id, used := range now.Fabrics {
 		if h := b.delegator.node.fabricByID(id); h != nil && used > before.Fabrics[id] {
 			_, postponed := b.notBefore.Load(id)
@@ -121,7 +121,7 @@ func (b *balancer) rebalance(machines []balance.Machine) {
 		}
 		if err := d.move(h.reg.route(), to, false); err != nil {
 			n.log.Info("a fabric stays on its busy machine", "fabric", id, "because", err)
-			b.postpone(id, stayAfterRefusal)
+			b.postpone(id, cooldownAfterRefusal)
 		}
 	}
 }
@@ -142,18 +142,18 @@ func (d *delegator) admin() web_.Fabrics {
 func (b *balancer) Placement(name string) (fabrics []string, busy float64) {
 	n := b.delegator.node
 	for _, h := range n.all() {
-		if h.remote == nil && name == n.cfg.Machine.Name || h.remote != nil && name == h.remote.to.name {
+		if h.remote == nil && name == n.cfg.Machine.Name || h.remote != nil && name == h.remote.delegate.name {
 			fabrics = append(fabrics, h.reg.Tenant+"/"+h.reg.Name)
 		}
 	}
 	slices.Sort(fabrics)
-	measured, _ := b.busy.Load(name)
+	measured, _ := b.utilization.Load(name)
 	busy, _ = measured.(float64)
 	return fabrics, busy
 }
 
-// moveRetryTime lets a move succeed right after the creation of a fabric, or the start of a machine.
-const moveRetryTime = 3 * time.Second
+// moveRetryTimeout lets a move succeed right after the creation of a fabric, or the start of a machine.
+const moveRetryTimeout = 3 * time.Second
 
 // Move implements http.Fabrics.
 func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, force bool) error {
@@ -161,8 +161,8 @@ func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, fo
 	if !slices.ContainsFunc(n.shared.owned.Machine.Members().List(), func(s machine.Status) bool { return s.Name == name }) {
 		return membershipError(fmt.Errorf("%w: %s", machine.ErrNotFound, name))
 	}
-	for deadline := n.env.Clock.Monotonic() + moveRetryTime; ; {
-		var err error = stayError("that machine is down, drained or catching up, or runs another version than the owner; see `selvedge machine list`")
+	for deadline := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
+		var err error = moveRefusedError("that machine is down, drained or catching up, or runs another version than the owner; see `selvedge machine list`")
 		if to := d.available()[name]; to != nil || name == n.cfg.Machine.Name {
 			err = d.move(routing.Fabric{Tenant: tenant, Name: fabricName}, to, force)
 		}
@@ -171,7 +171,7 @@ func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, fo
 			return err
 		case errors.Is(err, routing.ErrBusy):
 			return errcode.Fail(errcode.Refused, "fabric %q has open transactions, cursors, pulled messages, MQTT wills or long requests", fabricName).WithHelp("Wait for them to end, or end them with force.")
-		case !errors.As(err, new(stayError)), fabricName == systemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil:
+		case !errors.As(err, new(moveRefusedError)), fabricName == systemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil:
 			return errcode.Fail(errcode.Refused, "fabric %q cannot move to machine %s: %v", fabricName, name, err)
 		}
 	}

@@ -27,7 +27,7 @@ func parseYAML(text []byte) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, err := onlyDocument(text)
+	root, err := parseSingleDocument(text)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func parseYAML(text []byte) (map[string]any, error) {
 	return values, err
 }
 
-// onlyDocument parses a file whose settings are all in its first YAML document. Those of a later one would not take effect.
-func onlyDocument(text []byte) (root yaml.Node, err error) {
+// parseSingleDocument parses a file whose settings are all in its first YAML document. Those of a later one would not take effect.
+func parseSingleDocument(text []byte) (root yaml.Node, err error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	for err = decoder.Decode(&root); err == nil; {
 		var next yaml.Node

@@ -19,8 +19,8 @@ const (
 	// scrubInterval is the time between two checks of all tables. The first check runs at startup.
 	scrubInterval = 24 * time.Hour
 
-	replaceDamaged = "restore a backup, or replace the location with one that copies the data from the others"
-	damageReason   = "a file of the store is damaged, and requests that need it fail: " + replaceDamaged
+	damageAdvice = "restore a backup, or replace the location with one that copies the data from the others"
+	damageReason = "a file of the store is damaged, and requests that need it fail: " + damageAdvice
 )
 
 // damageWatch finds and reports damage in the store of a location.
@@ -30,7 +30,7 @@ type damageWatch struct{ node *Node }
 func (w damageWatch) report(damage pebble.Damage) {
 	n := w.node
 	n.log.Error(damageReason, "file", damage.File, "error", damage.Err.Error()) // the error itself would print its stack
-	n.note(api.EventError, "corruption", "", "file %s of the store is damaged: %s", damage.File, replaceDamaged)
+	n.note(api.EventError, "corruption", "", "file %s of the store is damaged: %s", damage.File, damageAdvice)
 }
 
 // reportDiscarded reports what opening the store has dropped.
@@ -63,9 +63,9 @@ func scrub(ctx context.Context, db *pebble.DB, clock env.Clock, log *slog.Logger
 func adviseOnDamage(err error, data string) error {
 	switch {
 	case errors.Is(err, pebble.ErrLogDamaged):
-		return fmt.Errorf("%w; starting would lose acknowledged writes: %s, or accept the loss with `selvedge restore %s --data NEW --discard-damaged-log`", err, replaceDamaged, data)
+		return fmt.Errorf("%w; starting would lose acknowledged writes: %s, or accept the loss with `selvedge restore %s --data NEW --discard-damaged-log`", err, damageAdvice, data)
 	case errors.Is(err, kv.ErrCorrupt):
-		return fmt.Errorf("%w; %s", err, replaceDamaged)
+		return fmt.Errorf("%w; %s", err, damageAdvice)
 	}
 	return err
 }

@@ -17,26 +17,26 @@ import (
 // a fabric is to let a follower run it, to recall it is to take it back, and to pin it is to keep it on the owner.
 // A location of one machine has a nil delegator, whose pins do nothing.
 type delegator struct {
-	node     *Node
-	routes   *routing.Table
-	balancer *balancer
-	recalls  chan struct{}  // a semaphore of maxRecalls
-	links    sync.WaitGroup // the running calls of serve
-	stopping context.Context
-	stop     context.CancelFunc
+	node        *Node
+	routes      *routing.Table
+	balancer    *balancer
+	recallSlots chan struct{}  // a semaphore of maxRecalls
+	links       sync.WaitGroup // the running calls of serve
+	stopping    context.Context
+	stop        context.CancelFunc
 
-	mu        sync.Mutex
-	moved     sync.Cond                 // signals the end of a move
-	followers map[string]*followerLink  // by machine name
-	delegates map[routing.Fabric]string // the name of the follower that runs each delegated fabric
-	moving    map[routing.Fabric]bool
-	skipped   bool                   // reconciliation has left out a fabric because it was moving
-	pins      map[routing.Fabric]int // work that needs a fabric on the owner; the zero key pins all fabrics
+	mu               sync.Mutex
+	moved            sync.Cond                 // signals the end of a move
+	followers        map[string]*followerLink  // by machine name
+	delegates        map[routing.Fabric]string // the name of the follower that runs each delegated fabric
+	moving           map[routing.Fabric]bool
+	reconcileSkipped bool                   // reconciliation has left out a fabric because it was moving
+	pins             map[routing.Fabric]int // work that needs a fabric on the owner; the zero key pins all fabrics
 }
 
 func newDelegator(owner *Node) *delegator {
 	d := &delegator{node: owner, followers: map[string]*followerLink{}, delegates: map[routing.Fabric]string{}, moving: map[routing.Fabric]bool{}, pins: map[routing.Fabric]int{}}
-	d.recalls, d.moved.L, d.balancer = make(chan struct{}, maxRecalls), &d.mu, &balancer{delegator: d}
+	d.recallSlots, d.moved.L, d.balancer = make(chan struct{}, maxRecalls), &d.mu, &balancer{delegator: d}
 	d.stopping, d.stop = context.WithCancel(context.Background())
 	d.routes = routing.NewTable(routing.Config{Clock: owner.env.Clock, Peers: owner.shared.owned.Machine, Readable: func(f routing.Fabric) bool {
 		h, _ := owner.find(f.Tenant, f.Name)
@@ -48,7 +48,7 @@ func newDelegator(owner *Node) *delegator {
 // dismissTimeout covers a follower's wait for its requests and for other locations.
 const dismissTimeout = 5 * time.Second
 
-// serve returns when the connection of a follower has ended, and its fabrics are back.
+// serve handles the connection of a follower. It returns when the connection has ended and the follower's fabrics have been recalled.
 func (d *delegator) serve(conn *rpc.Conn) {
 	defer conn.Close()
 	d.mu.Lock()
@@ -60,7 +60,7 @@ func (d *delegator) serve(conn *rpc.Conn) {
 	d.mu.Unlock()
 	defer d.links.Done()
 	l := &followerLink{node: d.node, conn: conn, attached: make(chan struct{})}
-	l.handleFollower()
+	l.registerHandlers()
 	collectAccounts(d.node, conn)
 	publishQueryProperties(&d.node.web.service.Offload.Properties, conn)
 	conn.Start()
@@ -89,7 +89,7 @@ func (d *delegator) add(l *followerLink) {
 	maps.DeleteFunc(d.followers, func(_ string, l *followerLink) bool { return l.conn.Context().Err() != nil })
 	d.followers[l.name] = l
 	for f, name := range d.delegates {
-		l.announce(routeChange{f, name})
+		l.announceRoute(routeChange{f, name})
 	}
 }
 
@@ -98,7 +98,7 @@ func (d *delegator) available() map[string]*followerLink {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	links := maps.Clone(d.followers)
-	maps.DeleteFunc(links, func(_ string, l *followerLink) bool { return !l.available() })
+	maps.DeleteFunc(links, func(_ string, l *followerLink) bool { return !l.acceptsFabrics() })
 	return links
 }
 
@@ -110,7 +110,7 @@ func (d *delegator) setRoute(f routing.Fabric, follower string) {
 		delete(d.delegates, f)
 	}
 	for _, l := range d.followers {
-		l.announce(routeChange{f, follower})
+		l.announceRoute(routeChange{f, follower})
 	}
 	d.routes.Set(f, follower)
 }
@@ -129,8 +129,8 @@ func (d *delegator) close() {
 	d.links.Wait()
 }
 
-// exclusive calls move when no other move of the fabric is running. pinned says that the fabric must not leave the owner.
-func (d *delegator) exclusive(f routing.Fabric, move func(h *hosted, pinned bool) error) error {
+// withMoveLock calls move when no other move of the fabric is running. pinned says that the fabric must not leave the owner.
+func (d *delegator) withMoveLock(f routing.Fabric, move func(h *hosted, pinned bool) error) error {
 	d.mu.Lock()
 	for d.moving[f] {
 		d.moved.Wait()
@@ -147,8 +147,8 @@ func (d *delegator) exclusive(f routing.Fabric, move func(h *hosted, pinned bool
 		defer d.mu.Unlock()
 		delete(d.moving, f)
 		d.moved.Broadcast()
-		if d.skipped {
-			d.skipped = false
+		if d.reconcileSkipped {
+			d.reconcileSkipped = false
 			d.node.nudge()
 		}
 	}()
@@ -181,7 +181,7 @@ func (d *delegator) pin(tenant, name string) (unpin func()) {
 	unpin = d.addPin(f)
 	d.mu.Unlock()
 	// If this fails, the fabric is missing or refuses writes, which the caller reports.
-	_ = d.exclusive(f, func(h *hosted, _ bool) error { return d.recall(h, true) })
+	_ = d.withMoveLock(f, func(h *hosted, _ bool) error { return d.recall(h, true) })
 	return unpin
 }
 
@@ -208,7 +208,7 @@ func (d *delegator) tryPin(h *hosted) (unpin func(), ok bool) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.skipped = d.skipped || d.moving[h.reg.route()]
+	d.reconcileSkipped = d.reconcileSkipped || d.moving[h.reg.route()]
 	if h.remote != nil || d.moving[h.reg.route()] || h.lasts.Err() != nil {
 		return func() {}, false
 	}
@@ -222,7 +222,7 @@ func (d *delegator) recallAll(from *followerLink) {
 	d.mu.Unlock()
 	var recalls sync.WaitGroup
 	for _, f := range fabrics {
-		recalls.Go(func() { d.recallIf(f, func(h *hosted) bool { return from == nil || from.runs(h) }) })
+		recalls.Go(func() { d.recallIf(f, func(h *hosted) bool { return from == nil || from.isDelegateOf(h) }) })
 	}
 	recalls.Wait()
 }
@@ -232,9 +232,9 @@ const maxRecalls = 16
 
 // recallIf waits for any running move of a fabric, and then recalls the fabric if wanted returns true.
 func (d *delegator) recallIf(f routing.Fabric, wanted func(*hosted) bool) {
-	d.recalls <- struct{}{}
-	defer func() { <-d.recalls }()
-	_ = d.exclusive(f, func(h *hosted, _ bool) error { // a forced recall fails only if the location stops
+	d.recallSlots <- struct{}{}
+	defer func() { <-d.recallSlots }()
+	_ = d.withMoveLock(f, func(h *hosted, _ bool) error { // a forced recall fails only if the location stops
 		if !wanted(h) {
 			return nil
 		}

@@ -28,17 +28,17 @@ import (
 // The list is part of the directory, the catalogue of fabrics that the system fabric replicates to every location.
 
 const (
-	methodLeave       = "leave"
-	methodLeaveForced = "leave-forced" // leave even if that deletes local (unreplicated) collections
-	departTimeout     = 10 * time.Second
-	forcedWait        = 3 * time.Second // for the handover of a location that is removed by force
-	replyTime         = time.Second     // reserved from a caller's deadline for the reply
+	methodLeave           = "leave"
+	methodLeaveForced     = "leave-forced" // leave even if that deletes local (unreplicated) collections
+	departTimeout         = 10 * time.Second
+	forcedHandoverTimeout = 3 * time.Second // for the handover of a location that is removed by force
+	replyMargin           = time.Second     // reserved from a caller's deadline for the reply
 )
 
 // departure tracks this location's progress in leaving a fabric.
 type departure struct {
-	busy atomic.Bool
-	sent atomic.Bool // the other members have all local commits
+	inProgress atomic.Bool
+	sent       atomic.Bool // the other members have all local commits
 }
 
 // gate opens or closes a fabric for writes while this location leaves it.
@@ -58,7 +58,7 @@ func (d *departure) gate(f *fabric.Fabric, e cluster.Gate) {
 // true if the location is a member and stays.
 func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 	n := h.node
-	if h.departure.busy.Load() || h.rejectedFor.Load() != 0 || !h.holdsAll() {
+	if h.departure.inProgress.Load() || h.rejectedFor.Load() != 0 || !h.holdsAll() {
 		return false // it is leaving, has left, or has not finished joining
 	}
 	if l.Locations[n.cfg.Location.Name] && !h.departure.sent.Load() {
@@ -105,7 +105,7 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	h.fabric.RefuseWrites(unlistedGate, delistedText)
 	n.go_(func(context.Context) {
 		for !listed() {
-			if env.Sleep(h.lasts, n.env.Clock, recommitRetry) != nil {
+			if env.Sleep(h.lasts, n.env.Clock, recommitRetryInterval) != nil {
 				return
 			}
 		}
@@ -118,11 +118,11 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 // is listed again.
 func (h *hosted) depart(ctx context.Context) error {
 	n := h.node
-	if !h.departure.busy.CompareAndSwap(false, true) {
+	if !h.departure.inProgress.CompareAndSwap(false, true) {
 		return nil
 	}
 	defer func() {
-		h.departure.busy.Store(false)
+		h.departure.inProgress.Store(false)
 		n.changed.Add(1) // if the location stays, reconciliation must allow writes again
 	}()
 	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
@@ -208,9 +208,9 @@ func (h *hosted) tryHandover(ctx context.Context, location string) bool {
 	if location != n.cfg.Location.Name && !h.heard()[location] {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, forcedWait)
+	ctx, cancel := context.WithTimeout(ctx, forcedHandoverTimeout)
 	defer cancel()
-	err := h.askToLeave(ctx, location, methodLeaveForced)
+	err := h.requestLeave(ctx, location, methodLeaveForced)
 	if err != nil {
 		n.log.Info("taken off a fabric's list without handing over", "fabric", h.reg.ID, "location", location, "error", err)
 	}
@@ -229,7 +229,7 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 		return n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
 	}
 	if !force && (joined || everywhere(n)[location]) { // a location that awaits its replacement has nothing to hand over
-		err := h.askToLeave(ctx, location, methodLeave)
+		err := h.requestLeave(ctx, location, methodLeave)
 		var answer *mesh.CallError
 		if errors.As(err, &answer) && answer.Code == codeLocal {
 			return api.Fail(api.Refused, "%s", answer.Message)
@@ -268,8 +268,8 @@ func (h *hosted) describeUnsent(location string) string {
 	return "What it has acknowledged and not sent"
 }
 
-// askToLeave returns when a location has handed over its data and is off the fabric's list.
-func (h *hosted) askToLeave(ctx context.Context, location, method string) error {
+// requestLeave asks a location to leave the fabric, and returns when it has handed over its data and is off the fabric's list.
+func (h *hosted) requestLeave(ctx context.Context, location, method string) error {
 	n := h.node
 	if location == n.cfg.Location.Name {
 		return h.leave(ctx, method == methodLeaveForced)
@@ -317,7 +317,7 @@ func (h *hosted) awaitCopied(ctx context.Context) error {
 func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, error) {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, end.Add(-replyTime))
+		ctx, cancel = context.WithDeadline(ctx, end.Add(-replyMargin))
 		defer cancel()
 	}
 	if err := n.awaitAdopted(ctx, id); err != nil {

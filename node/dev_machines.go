@@ -104,12 +104,12 @@ func (d *Dev) takeMachinePorts(ctx context.Context, network env.Net) error {
 // devPorts is a network in which some addresses stand for listeners that are already open.
 type devPorts struct {
 	env.Net
-	taken map[string]net.Listener
+	listeners map[string]net.Listener
 }
 
 // Listen implements env.Net.
 func (p devPorts) Listen(ctx context.Context, network, address string) (net.Listener, error) {
-	if l := p.taken[address]; l != nil {
+	if l := p.listeners[address]; l != nil {
 		return l, nil
 	}
 	return p.Net.Listen(ctx, network, address)
@@ -117,7 +117,7 @@ func (p devPorts) Listen(ctx context.Context, network, address string) (net.List
 
 // Dial implements env.Net.
 func (p devPorts) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if l := p.taken[address]; l != nil {
+	if l := p.listeners[address]; l != nil {
 		address = l.Addr().String()
 	}
 	return p.Net.Dial(ctx, network, address)
@@ -151,8 +151,8 @@ func (d *Dev) startMachines(ctx context.Context, i int, cfg Config, s shared) er
 	readmission.Go(func() { d.readmit(ctx, location) })
 	for k := 0; k < d.cfg.Machines && ctx.Err() == nil; k++ {
 		own := d.machineConfig(cfg, i, k)
-		founds := k == 0 && d.cfg.storedMachines(location) == 1
-		if founds {
+		isFounder := k == 0 && d.cfg.storedMachines(location) == 1
+		if isFounder {
 			own.Machine.Join = nil
 		}
 		starts.Go(func() {
@@ -160,7 +160,7 @@ func (d *Dev) startMachines(ctx context.Context, i int, cfg Config, s shared) er
 				fail(fmt.Errorf("location %s, machine %s: %w", location, own.Machine.Name, err))
 			}
 		})
-		if founds { // an existing group needs a majority instead, so its machines start together
+		if isFounder { // an existing group needs a majority instead, so its machines start together
 			starts.Wait()
 		}
 	}

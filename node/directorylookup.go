@@ -24,7 +24,7 @@ func (d *regionDirectory) reader() listingReader {
 	return listingReader{}
 }
 
-// latestOf is Node.latest for one fabric and its parent. Its cost does not depend on the number of fabrics.
+// latestOf is like Node.latest, but returns only the newest listings of one fabric and its parent. Its cost does not depend on the number of fabrics.
 func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing {
 	return r.resolve(func(visit func(fabric.Document, value.Value)) {
 		v := r.system.View()

@@ -36,15 +36,15 @@ func (n *Node) beReadOnly() error {
 	if usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data); err == nil {
 		available = int64(usage.AvailBytes)
 	}
-	n.roomWanted = roomWanted(n.cfg.Limits.DiskReserve, n.db.RoomNeeded(), available)
+	n.roomWanted = requiredFreeBytes(n.cfg.Limits.DiskReserve, n.db.RoomNeeded(), available)
 	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20))
 	return nil
 }
 
-// roomWanted returns the free bytes needed before the store is reopened for writes. If
+// requiredFreeBytes returns the free bytes needed before the store is reopened for writes. If
 // opening failed despite enough free space, because compactions used it up, it demands more
 // than last time. Otherwise the location would retry forever.
-func roomWanted(reserve, needed, available int64) int64 {
+func requiredFreeBytes(reserve, needed, available int64) int64 {
 	wanted := max(reserve, needed)
 	if available >= wanted {
 		wanted = available + max(available/4, needed)

@@ -26,13 +26,13 @@ type EncryptionConfig struct {
 	KeyFile, Key string
 }
 
-const maxKeys = 64 << 10 // bytes of a key file
+const maxKeyFileBytes = 64 << 10 // bytes of a key file
 
 // keys reads the keys, and returns nil if none are configured.
 func (e EncryptionConfig) keys() (*encrypted.Keys, error) {
 	text, source := e.Key, "encryption.key"
 	if e.KeyFile != "" {
-		data, err := disk.ReadFile(disk.Real(), e.KeyFile, maxKeys)
+		data, err := disk.ReadFile(disk.Real(), e.KeyFile, maxKeyFileBytes)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%w: encryption.key-file: %s does not exist", ErrConfiguration, e.KeyFile)
 		}
@@ -55,7 +55,7 @@ func (e EncryptionConfig) openKeyed(data string, o pebble.Options) (db *pebble.D
 	if o.Keys, err = e.keys(); err != nil {
 		return nil, err
 	}
-	o.Beside, o.Groups = isSalvage, fabricOf
+	o.Beside, o.Groups = isSalvage, keyGroupOf
 	db, err = pebble.Open(data, o)
 	return db, adviseOnKey(err)
 }
@@ -77,16 +77,16 @@ func adviseOnKey(err error) error {
 	return err
 }
 
-const fabricGroup = "fabric %d"
+const keyGroupFormat = "fabric %d"
 
-// fabricOf groups the keys of a store by fabric, so that each has a data key (encryption key) of its own. group is empty outside
+// keyGroupOf groups the keys of a store by fabric, so that each has a data key (encryption key) of its own. group is empty outside
 // of fabrics. end is the exclusive upper bound of the group, or nil if it has none.
-func fabricOf(key []byte) (group string, end []byte) {
+func keyGroupOf(key []byte) (group string, end []byte) {
 	first := layout.Prefix(0)
 	switch {
 	case len(key) >= layout.PrefixLen && key[0] == first[0]:
 		prefix := key[:layout.PrefixLen]
-		return fmt.Sprintf(fabricGroup, binary.BigEndian.Uint32(prefix[1:])), layout.End(prefix)
+		return fmt.Sprintf(keyGroupFormat, binary.BigEndian.Uint32(prefix[1:])), layout.End(prefix)
 	case bytes.Compare(key, first) < 0:
 		return "", first
 	}
@@ -127,12 +127,12 @@ func forgetDropped(db *pebble.DB, log *slog.Logger) {
 	}
 	registered := map[string]bool{}
 	for _, reg := range regs {
-		group, _ := fabricOf(layout.Prefix(reg.Number))
+		group, _ := keyGroupOf(layout.Prefix(reg.Number))
 		registered[group] = true
 	}
 	for _, group := range groups {
 		var number uint32
-		if _, err := fmt.Sscanf(group, fabricGroup, &number); err == nil && !registered[group] {
+		if _, err := fmt.Sscanf(group, keyGroupFormat, &number); err == nil && !registered[group] {
 			destroyDataKey(db, log, group, number)
 		}
 	}

@@ -32,7 +32,7 @@ func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
 	if err := n.regions.checkRemaining(h.reg, func(other string) bool { return other != location }); err != nil {
 		return err
 	}
-	e := evictor{node: n, request: request, tenant: tenant, only: h.reg.ID}
+	e := evictor{node: n, request: request, tenant: tenant, fabricID: h.reg.ID}
 	if err := e.plan(ctx); err != nil {
 		return err
 	}
@@ -72,11 +72,11 @@ func everJoined(members member.Table, location string) bool {
 
 // evictor removes locations from one fabric or from the whole installation (the planet).
 type evictor struct {
-	node    *Node
-	request api.Eviction
-	tenant  string         // of the caller
-	only    string         // the id of the fabric; empty for the planet
-	steps   []evictionStep // the system fabric is last
+	node     *Node
+	request  api.Eviction
+	tenant   string         // of the caller
+	fabricID string         // empty for the whole planet
+	steps    []evictionStep // the system fabric is last
 }
 
 type evictionStep struct {
@@ -84,16 +84,16 @@ type evictionStep struct {
 	fabric listing.Listing
 }
 
-// scope returns the fabrics to examine: regions before their parent, and the system fabric last.
-func (e *evictor) scope() (fabrics []listing.Listing) {
+// fabricsInScope returns the fabrics to examine: regions before their parent, and the system fabric last.
+func (e *evictor) fabricsInScope() (fabrics []listing.Listing) {
 	listings := e.node.listings()
 	for _, id := range slices.Sorted(maps.Keys(listings)) {
-		l, only := listings[id], listings[e.only]
-		if e.only == "" || e.only == id || l.Tenant == only.Tenant && refOf(l.Tenant, l.Name).Fabric == only.Name {
+		l, only := listings[id], listings[e.fabricID]
+		if e.fabricID == "" || e.fabricID == id || l.Tenant == only.Tenant && refOf(l.Tenant, l.Name).Fabric == only.Name {
 			fabrics = append(fabrics, l)
 		}
 	}
-	if e.only == "" {
+	if e.fabricID == "" {
 		fabrics = append(fabrics, listing.Listing{ID: systemID, Tenant: e.tenant, Name: systemID, Locations: everywhere(e.node)})
 	}
 	for _, l := range fabrics {
@@ -108,7 +108,7 @@ func (e *evictor) scope() (fabrics []listing.Listing) {
 
 // plan computes e.steps, and changes no fabric. If it refuses the eviction, the error names every obstacle, and every fabric that would be lost.
 func (e *evictor) plan(ctx context.Context) error {
-	fabrics := e.scope()
+	fabrics := e.fabricsInScope()
 	survey := e.survey(ctx, fabrics)
 	reasons := survey.Objections()
 	refused := len(reasons) > 0
@@ -123,11 +123,11 @@ func (e *evictor) plan(ctx context.Context) error {
 		// A blocked fabric stops the eviction only if a replacement would have to join it, it is a region, or this location holds it.
 		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || l.IsRegion() || e.node.fabricByID(l.ID) != nil)
 	}
-	idle := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
+	nothingToEvict := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
 	switch {
-	case refused, idle && outcomes[eviction.Blocked] > 0, e.only != "" && outcomes[eviction.Lost] > 0:
+	case refused, nothingToEvict && outcomes[eviction.Blocked] > 0, e.fabricID != "" && outcomes[eviction.Lost] > 0:
 		return api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
-	case idle && e.only == "":
+	case nothingToEvict && e.fabricID == "":
 		return notMember(e.request.Locations[0], systemID)
 	}
 	return nil
@@ -140,10 +140,10 @@ func (e *evictor) warnings(steps []evictionStep) (texts []string) {
 	for _, s := range steps {
 		switch s.Outcome {
 		case eviction.Blocked:
-			titles[s.Obstacle] = append(titles[s.Obstacle], e.title(s.fabric))
+			titles[s.Obstacle] = append(titles[s.Obstacle], e.describeFabric(s.fabric))
 		case eviction.Lost:
 			at := slices.DeleteFunc(slices.Clone(e.request.Locations), func(name string) bool { return !s.fabric.Locations[name] })
-			loss := fmt.Sprintf("%s lives only at %s, and is lost with its data folder", e.title(s.fabric), strings.Join(at, " and "))
+			loss := fmt.Sprintf("%s lives only at %s, and is lost with its data folder", e.describeFabric(s.fabric), strings.Join(at, " and "))
 			if e.request.Replace {
 				loss += " (if a continuous backup has it, give the replacement another backup.to, or its retention will delete that only copy)"
 			}
@@ -181,19 +181,19 @@ func (e *evictor) run(ctx context.Context) error {
 	for _, s := range e.steps {
 		switch {
 		case s.Executor == "":
-		case s.fabric.ID == cmp.Or(e.only, systemID): // last, because a retry needs the location to be a member of this fabric
+		case s.fabric.ID == cmp.Or(e.fabricID, systemID): // last, because a retry needs the location to be a member of this fabric
 			last = append(last, []evictionStep{s})
 		default:
 			byExecutor[s.Executor] = append(byExecutor[s.Executor], s)
 		}
 	}
 	for _, steps := range byExecutor {
-		batches = slices.AppendSeq(batches, slices.Chunk(steps, fabricsPerOrder))
+		batches = slices.AppendSeq(batches, slices.Chunk(steps, maxFabricsPerOrder))
 	}
 	batches = append(batches, last...)
 	for i, batch := range batches {
 		e.node.log.Info("evicting", "locations", e.request.Locations, "at", batch[0].Executor, "fabrics", len(batch), "batch", i+1, "batches", len(batches))
-		if err := e.order(ctx, batch); err != nil {
+		if err := e.sendOrder(ctx, batch); err != nil {
 			return e.inDoubt(batch[0].fabric, err)
 		}
 	}
@@ -229,12 +229,12 @@ func (e *evictor) delist(ctx context.Context) error {
 // inDoubt reports a failure after which the eviction can still take effect: a list has changed, or the reply to an order was lost.
 func (e *evictor) inDoubt(l listing.Listing, cause error) error {
 	err := api.Fail(api.DeadlineExceeded, "the eviction of %s has begun and may take effect, but is not confirmed for %s: %v",
-		strings.Join(e.request.Locations, " and "), e.title(l), cause)
+		strings.Join(e.request.Locations, " and "), e.describeFabric(l), cause)
 	err.InDoubt = true
 	return err.WithHelp("Repeat the request until it succeeds, or answers that the location is not a member.")
 }
 
-func (e *evictor) title(l listing.Listing) string {
+func (e *evictor) describeFabric(l listing.Listing) string {
 	title := fmt.Sprintf("fabric %q", l.Name)
 	if ref := refOf(l.Tenant, l.Name); ref.Region != "" {
 		title = fmt.Sprintf("region %q of fabric %q", ref.Region, ref.Fabric)

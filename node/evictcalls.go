@@ -23,20 +23,20 @@ const (
 	methodOrder       = "eviction-order"
 	codeUnknownMethod = "unknown-method"
 
-	surveyTimeout   = 5 * time.Second
-	orderTimeout    = time.Minute
-	parallelSurveys = 32
-	fabricsPerOrder = 32
+	surveyTimeout      = 5 * time.Second
+	orderTimeout       = time.Minute
+	maxParallelSurveys = 32
+	maxFabricsPerOrder = 32
 )
 
-// survey asks the locations that know the membership of the fabrics.
+// survey collects reports on the membership of the fabrics from the locations that know it.
 func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) eviction.Survey {
-	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.only}
+	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.fabricID}
 	if len(fabrics) > 1 { // a fabric and its regions
 		request.Fabric = ""
 	}
 	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}}
-	own := request.answer(n)
+	own := request.buildReport(n)
 	s.Reports[n.cfg.Location.Name] = own
 	wanted := map[string]bool{}
 	for _, l := range fabrics {
@@ -48,14 +48,14 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	}
 	var calls sync.WaitGroup
 	var mu sync.Mutex
-	slots := make(chan struct{}, parallelSurveys)
+	slots := make(chan struct{}, maxParallelSurveys)
 	for name := range wanted {
 		if !s.Planet[name] || name == n.cfg.Location.Name || slices.Contains(s.Targets, name) {
 			continue
 		}
 		slots <- struct{}{}
 		calls.Go(func() {
-			report := e.ask(ctx, name, request)
+			report := e.fetchReport(ctx, name, request)
 			<-slots
 			mu.Lock()
 			defer mu.Unlock()
@@ -66,7 +66,7 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	return s
 }
 
-func (e *evictor) ask(ctx context.Context, location string, request surveyRequest) (report eviction.Report) {
+func (e *evictor) fetchReport(ctx context.Context, location string, request surveyRequest) (report eviction.Report) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	reply, err := e.call(ctx, location, methodSurvey, request)
@@ -80,8 +80,8 @@ func (e *evictor) ask(ctx context.Context, location string, request surveyReques
 	return report
 }
 
-// order carries out steps that have the same executor.
-func (e *evictor) order(ctx context.Context, steps []evictionStep) error {
+// sendOrder carries out steps that have the same executor.
+func (e *evictor) sendOrder(ctx context.Context, steps []evictionStep) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	order := evictionOrder{Targets: e.request.Locations, Replace: e.request.Replace, Fabrics: map[string]bool{}}
@@ -127,10 +127,10 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 	if !n.started.Load() || !everJoined(n.fabricByID(systemID).fabric.Status().Members, from) {
 		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
 	}
-	return json.Marshal(r.answer(n))
+	return json.Marshal(r.buildReport(n))
 }
 
-func (r *surveyRequest) answer(n *Node) eviction.Report {
+func (r *surveyRequest) buildReport(n *Node) eviction.Report {
 	report := eviction.Report{Up: filterUp(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}}
 	for _, h := range n.all() {
 		if r.Fabric != "" && r.Fabric != h.reg.ID || !h.holdsAll() || h.evicted() {
@@ -148,8 +148,8 @@ func (r *surveyRequest) answer(n *Node) eviction.Report {
 	return report
 }
 
-func filterUp(locations []string, heard map[string]bool) []string {
-	return slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return !heard[name] })
+func filterUp(locations []string, isUp map[string]bool) []string {
+	return slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return !isUp[name] })
 }
 
 // evictionOrder tells a member to evict locations from some of its fabrics.

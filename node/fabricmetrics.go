@@ -52,8 +52,8 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 		metrics := newFabricMetrics(c.labelsOf(tenant))
 		for _, h := range fabrics {
 			metrics.collect(to, h)
-			if h.remote != nil && h.remote.to != nil {
-				delegated[h.remote.to.conn] = append(delegated[h.remote.to.conn], h.reg.ID)
+			if h.remote != nil && h.remote.delegate != nil {
+				delegated[h.remote.delegate.conn] = append(delegated[h.remote.delegate.conn], h.reg.ID)
 			} else {
 				c.collectContents(h, func(s scrapedSeries) { to <- s.metric() })
 			}
@@ -139,7 +139,7 @@ func (s fabricScrape) send(labels prometheus.Labels, samples ...metricSample) {
 }
 
 func (s fabricScrape) collectFunctions(ctx context.Context) error {
-	if !s.call.Rights.Operation("listDeployments") || !s.call.Rights.Operation("getDeployment") {
+	if !s.call.Rights.AllowsOperation("listDeployments") || !s.call.Rights.AllowsOperation("getDeployment") {
 		return nil
 	}
 	verbs := functions.Of(s.service)

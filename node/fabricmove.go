@@ -17,8 +17,8 @@ import (
 )
 
 // A move closes a fabric on one machine and opens it on another, which has its data already. Requests wait in between.
-// The location's leading machine (the owner) directs the move; another machine that runs a fabric is its delegate.
-// On the owner the closed fabric stays registered until the reopened one replaces it, so that it is never taken for missing.
+// The location's leading machine (the owner) directs the move; another machine that runs a fabric is its delegate. On the owner
+// the closed fabric stays registered until the reopened one replaces it, so that it never appears to be missing.
 
 // drainTimeout is how long a move waits for running requests.
 const drainTimeout = 2 * time.Second
@@ -29,28 +29,28 @@ func drain(routes *routing.Table, f routing.Fabric, force bool) error {
 	return routes.Drain(ctx, f, force)
 }
 
-// stayError says why a fabric cannot leave the owner now.
-type stayError string
+// moveRefusedError says why a fabric cannot leave the owner now.
+type moveRefusedError string
 
-func (e stayError) Error() string { return string(e) }
+func (e moveRefusedError) Error() string { return string(e) }
 
 // move lets a follower run a fabric, or the owner if to is nil. Without force, it fails with routing.ErrBusy if it would abort a request.
 func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
-	return d.exclusive(f, func(h *hosted, pinned bool) error {
+	return d.withMoveLock(f, func(h *hosted, pinned bool) error {
 		switch {
 		case to == nil:
 			return d.recall(h, force)
-		case to.runs(h):
+		case to.isDelegateOf(h):
 			return nil
-		case !to.available():
-			return stayError("the machine takes no fabrics")
+		case !to.acceptsFabrics():
+			return moveRefusedError("the machine takes no fabrics")
 		case d.node.memories.of(h.reg.ID).generationsExhausted():
-			return stayError("it has moved too often since the owner started; drain the owner once")
+			return moveRefusedError("it has moved too often since the owner started; drain the owner once")
 		case pinned:
-			return stayError(locationsChanging)
+			return moveRefusedError(locationsChanging)
 		}
-		if reason := d.needsOwner(h); reason != "" {
-			return stayError(reason)
+		if reason := d.reasonToStayOnOwner(h); reason != "" {
+			return moveRefusedError(reason)
 		}
 		if err := d.suspend(h, force); err != nil {
 			return err
@@ -79,7 +79,7 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 	if h.remote != nil {
 		carried, released := h.remote.release(force)
 		if !released {
-			d.routes.Set(f, h.remote.to.name)
+			d.routes.Set(f, h.remote.delegate.name)
 			return routing.ErrBusy
 		}
 		carried.Restore(n.web.service)
@@ -87,18 +87,18 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 	}
 	reason := "another fabric is being created or dropped"
 	if n.making.TryLock() { // keeps this location from starting to rejoin the fabric
-		if reason = d.needsOwner(h); reason == "" {
+		if reason = d.reasonToStayOnOwner(h); reason == "" {
 			h.end()
 		}
 		n.making.Unlock()
 	}
 	if reason != "" {
 		d.routes.Set(f, "")
-		return stayError(reason)
+		return moveRefusedError(reason)
 	}
 	n.copied.Delete(fabricName{f.Tenant, f.Name})
 	h.Demote()
-	return d.orRestart(h.fabric.Close())
+	return d.restartOnError(h.fabric.Close())
 }
 
 // moveTimeout ends the wait for a follower that answers pings but neither opens nor closes a fabric.
@@ -109,28 +109,28 @@ const moveTimeout = 8 * time.Second
 func (r *remoteRunner) release(force bool) (carried *api.Carryover, released bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
-	carried, err := rpc.CallJSON[*api.Carryover](ctx, r.to.conn, callRelease, releaseRequest{r.fabric, force})
+	carried, err := rpc.CallJSON[*api.Carryover](ctx, r.delegate.conn, callRelease, releaseRequest{r.fabric, force})
 	if err != nil {
-		r.to.conn.Close()
+		r.delegate.conn.Close()
 	}
 	return carried, carried != nil || err != nil
 }
 
 // revoke returns when the delegate is fenced: no further batch from it can commit.
 func (d *delegator) revoke(h *hosted) error {
-	h.remote.to.grants.Delete(h.reg.Number)
+	h.remote.delegate.grants.Delete(h.reg.Number)
 	h.end()
-	return d.orRestart(errors.Join(h.remote.grant.Revoke(), h.fabric.Close()))
+	return d.restartOnError(errors.Join(h.remote.grant.Revoke(), h.fabric.Close()))
 }
 
 // delegate opens a suspended fabric on a follower, or on the owner if that fails.
 func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	n, reg, status := d.node, *closed.registered.Load(), closed.runner().Status()
-	remote := &remoteRunner{to: to, grant: n.shared.owned.Store.Grant()}
+	remote := &remoteRunner{delegate: to, grant: n.shared.owned.Store.Grant()}
 	remote.status.Store(&status)
 	h, err := remote.follow(n, reg, fabric.Config{Feature: func() uint32 { return remote.Status().Feature }})
 	if err != nil {
-		return d.orRestart(err)
+		return d.restartOnError(err)
 	}
 	to.grants.Store(reg.Number, remote.grant)
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
@@ -159,7 +159,7 @@ func (d *delegator) reopen(closed *hosted) error {
 	n := d.node
 	h, err := n.host(*closed.registered.Load(), false, nil)
 	if err != nil {
-		return d.orRestart(err)
+		return d.restartOnError(err)
 	}
 	if r := closed.rejection.Load(); r != nil {
 		h.mustEnd(*r)
@@ -173,7 +173,7 @@ func (d *delegator) finish(h *hosted, follower string) {
 	n := d.node
 	n.memories.of(h.reg.ID).replay(h)
 	d.setRoute(h.reg.route(), follower)
-	d.balancer.postpone(h.reg.ID, stayAfterMove)
+	d.balancer.postpone(h.reg.ID, cooldownAfterMove)
 	n.nudge()
 	name := cmp.Or(follower, n.cfg.Machine.Name)
 	title, tenant := h.titled()
@@ -181,8 +181,8 @@ func (d *delegator) finish(h *hosted, follower string) {
 	n.note(api.EventInfo, "fabric", tenant, "%s runs on machine %s now", title, name)
 }
 
-// orRestart restarts the location after an error that has left a fabric closed.
-func (d *delegator) orRestart(err error) error {
+// restartOnError restarts the location after an error that has left a fabric closed.
+func (d *delegator) restartOnError(err error) error {
 	if err != nil {
 		d.node.storeFailed(err)
 	}
@@ -191,11 +191,11 @@ func (d *delegator) orRestart(err error) error {
 
 const locationsChanging = "it is new, or its locations are changing"
 
-// needsOwner returns why a fabric must run on the owner, or "". It covers every case in which the owner has to reconcile
+// reasonToStayOnOwner returns why a fabric must run on the owner, or "". It covers every case in which the owner has to reconcile
 // the fabric with the directory, the system fabric's list of fabrics and their locations.
-func (d *delegator) needsOwner(h *hosted) string {
+func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	n, status := d.node, h.fabric.Status()
-	here, system := n.cfg.Location.Name, n.fabricByID(systemID)
+	localName, system := n.cfg.Location.Name, n.fabricByID(systemID)
 	if h.reg.Name == systemID {
 		return "the owner runs every fabric " + systemID
 	}
@@ -207,11 +207,11 @@ func (d *delegator) needsOwner(h *hosted) string {
 	switch {
 	case !h.holdsAll() || h.copying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
 		return "it is being copied to this location"
-	case !l.Locations[here], h.registered.Load().Founding, !h.found(l, nil), h.evicted(), h.rejection.Load() != nil,
-		h.departure.busy.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != here:
+	case !l.Locations[localName], h.registered.Load().Founding, !h.found(l, nil), h.evicted(), h.rejection.Load() != nil,
+		h.departure.inProgress.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != localName:
 		return locationsChanging
 	}
-	if h.parent != nil && !h.parent.followable(l) {
+	if h.parent != nil && !h.parent.isReadableByFollowers(l) {
 		return "its parent is being copied to this location, or leaves it"
 	}
 	for founder := range l.Dropped {
@@ -222,7 +222,7 @@ func (d *delegator) needsOwner(h *hosted) string {
 	return ""
 }
 
-// listingCache keeps the directory until the system fabric changes, because needsOwner reads it for each fabric in each follower's report.
+// listingCache caches the directory until the system fabric changes, because reasonToStayOnOwner reads it for each fabric in each follower's report.
 type listingCache struct {
 	mu       sync.Mutex
 	seen     clock.Vector

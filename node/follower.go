@@ -41,7 +41,7 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
 	n.registry = newRegistry(n.db)
 	n.last = func() { closeFunctions(s.functions) }
-	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, sync: f.readIndex.Do, await: f.await}
+	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.await}
 	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do, Readable: f.fabrics.readable, Peers: f.Machine})
 	return f
 }
@@ -53,7 +53,7 @@ func (f *follower) start(ctx context.Context) error {
 	}
 	f.flush = reportAccounts(n, f.Owner)
 	followQueryProperties(&n.web.service.Offload.Properties, f.Owner)
-	f.handleOwner()
+	f.registerOwnerHandlers()
 	f.Owner.Start()
 	reply, err := rpc.CallJSON[attachReply](ctx, f.Owner, callAttach, attachRequest{n.cfg.Machine.Name, n.cfg.Machine.featureLevel(), usableCores()})
 	if err == nil {
@@ -83,7 +83,7 @@ func (f *follower) start(ctx context.Context) error {
 	return nil
 }
 
-func (f *follower) handleOwner() {
+func (f *follower) registerOwnerHandlers() {
 	rpc.HandleJSON(f.Owner, callReport, f.report)
 	rpc.HandleJSON(f.Owner, callAdopt, f.fabrics.adopt)
 	rpc.HandleJSON(f.Owner, callRelease, f.fabrics.release)
@@ -93,7 +93,7 @@ func (f *follower) handleOwner() {
 		}
 		return nil, errNotDelegated
 	})
-	f.Owner.Handle(methodRegion, f.node.regions.answerMachine)
+	f.Owner.Handle(methodRegion, f.node.regions.serveRelayedCall)
 	f.Owner.Listen(topicDismiss, func([]byte) { f.dismiss() })
 	f.Owner.Listen(topicMesh, f.queueEvent)
 	f.Owner.Listen(topicRoute, func(body []byte) {

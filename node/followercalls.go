@@ -11,7 +11,7 @@ import (
 // This file is the protocol between a follower (follower.go) and the owner, the leading machine of their location (followerlink.go).
 // Its version is part of followStream in package machine. The comment on a call gives "request; reply".
 
-// The calls of a follower.
+// The calls that a follower makes to the owner.
 const (
 	callAttach    = "attach"     // attachRequest; attachReply
 	callReadIndex = "read-index" // nothing; Node.catalog (8 bytes) and the replicated.Commit that a read must wait for
@@ -23,7 +23,7 @@ const (
 	callResign    = "resign"     // nothing; returns when the follower runs no fabric
 )
 
-// The calls of the owner.
+// The calls that the owner makes to a follower.
 const (
 	callAdopt   = "adopt"   // adoptRequest; returns when the follower runs the fabric
 	callRelease = "release" // releaseRequest; api.Carryover, or null if the fabric is in use
@@ -51,6 +51,7 @@ type attachReply struct {
 	Level  uint32 // the location's feature level
 }
 
+// routeChange announces which machine now runs a fabric.
 type routeChange struct {
 	Fabric  routing.Fabric
 	Machine string
@@ -80,7 +81,7 @@ type followerReport struct {
 	Events  []api.Event // since the last report
 }
 
-// fabricReport is what the owner cannot read from the store.
+// fabricReport is the state of a delegated fabric that the owner cannot read from the store.
 type fabricReport struct {
 	Token       replicated.Token
 	Fabric      fabric.Report

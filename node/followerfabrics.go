@@ -23,22 +23,22 @@ type followerFabrics struct {
 	node           *Node
 	owner          *rpc.Conn
 	replica        *replicated.Replica
-	sync           func(context.Context) error   // waits until the store here has caught up with the owner's
-	await          func(replicated.Commit) error // waits until the commit is applied here
+	catchUp        func(context.Context) error   // waits until the store here has caught up with the owner's
+	awaitApplied   func(replicated.Commit) error // waits until the commit is applied here
 	planetLevel    atomic.Uint32                 // the lowest feature level of all locations
 	catalogVersion atomic.Uint64                 // the owner's Node.catalog at the last read index
-	checked        sync.Map                      // routing.Fabric to the catalogVersion at which the owner has last confirmed it
+	confirmedAt    sync.Map                      // routing.Fabric to the catalogVersion at which the owner has last confirmed it
 	tokens         sync.Map                      // the id of a delegated fabric to its replicated.Token
 
-	mu     sync.Mutex // held while a fabric is opened or closed
-	closed bool
-	swept  uint64 // the catalogVersion at the last closeDropped
+	mu           sync.Mutex // held while a fabric is opened or closed
+	closed       bool
+	sweptVersion uint64 // the catalogVersion at the last closeDropped
 }
 
 var errFollowerClosed = errors.New("the machine has stopped following")
 
-// change opens or closes a fabric, unless the follower is closing.
-func (f *followerFabrics) change(do func() error) error {
+// withLock runs do, which opens or closes a fabric, under the mutex. It fails once the follower is closing.
+func (f *followerFabrics) withLock(do func() error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
@@ -67,7 +67,7 @@ func (f *followerFabrics) followSystem(reg registration) error {
 		if _, err := f.owner.Call(ctx, callMark, nil); err != nil {
 			return err
 		}
-		return f.sync(ctx)
+		return f.catchUp(ctx)
 	})
 	wake := func() { // entries of other locations may wait for the system fabric
 		for _, h := range f.node.all() {
@@ -98,19 +98,20 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	return h, nil
 }
 
-// readable reports whether this machine can answer reads of a fabric. The owner decides which fabric a name stands for.
+// readable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. The owner decides
+// which fabric a name stands for.
 func (f *followerFabrics) readable(name routing.Fabric) bool {
 	if !f.parentReadable(name) {
 		return false
 	}
 	version := f.catalogVersion.Load()
-	if at, ok := f.checked.Load(name); !ok || at.(uint64) < version {
+	if at, ok := f.confirmedAt.Load(name); !ok || at.(uint64) < version {
 		ctx := f.owner.Context()
 		reg, err := rpc.CallJSON[*registration](ctx, f.owner, callLookUp, name)
-		if err != nil || reg == nil || f.sync(ctx) != nil || f.change(func() error { return f.follow(*reg) }) != nil {
+		if err != nil || reg == nil || f.catchUp(ctx) != nil || f.withLock(func() error { return f.follow(*reg) }) != nil {
 			return false
 		}
-		f.checked.Store(name, version)
+		f.confirmedAt.Store(name, version)
 	}
 	h, err := f.node.find(name.Tenant, name.Name)
 	return err == nil && h.fabric.Here()
@@ -136,15 +137,15 @@ func (f *followerFabrics) closeDropped() error {
 		return nil
 	}
 	defer f.mu.Unlock()
-	if f.closed || version == f.swept {
+	if f.closed || version == f.sweptVersion {
 		return nil
 	}
-	f.swept = version
+	f.sweptVersion = version
 	for _, h := range f.node.all() {
 		if h.remote == nil || h.reg.ID == systemID || h.fabric.Here() {
 			continue
 		}
-		f.checked.Delete(h.reg.route())
+		f.confirmedAt.Delete(h.reg.route())
 		f.node.routes.Forget(h.reg.route())
 		if err := h.close(); err != nil {
 			return err
@@ -163,13 +164,13 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 		return nil, errors.New("its clock differs from the owner's")
 	}
 	name := routing.Fabric{Tenant: reg.Tenant, Name: reg.Name}
-	if err := cmp.Or(f.sync(ctx), drain(n.routes, name, true)); err != nil {
+	if err := cmp.Or(f.catchUp(ctx), drain(n.routes, name, true)); err != nil {
 		return nil, err
 	}
 	if !f.parentReadable(name) {
 		return nil, errors.New("it cannot read the parent of the region")
 	}
-	return nil, f.change(func() error {
+	return nil, f.withLock(func() error {
 		if h, _ := n.find(reg.Tenant, reg.Name); h != nil {
 			if err := h.close(); err != nil {
 				return err
@@ -177,7 +178,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 		}
 		n.memories.of(reg.ID).generation.Store(r.Generation)
 		r.Carryover.Restore(n.web.service)
-		db := f.replica.Delegate(f.owner.Context(), r.Token, f.sender(reg.Number))
+		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number))
 		n.db.delegated.Store(reg.Number, db)
 		if _, err := n.host(reg, false, nil); err != nil {
 			return err
@@ -188,8 +189,8 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 	})
 }
 
-// sender returns the function that commits a fabric's batch through the owner, and waits until it is applied here.
-func (f *followerFabrics) sender(number uint32) func(context.Context, []byte) (replicated.Commit, error) {
+// commitFunc returns the function that commits a fabric's batch through the owner, and waits until it is applied here.
+func (f *followerFabrics) commitFunc(number uint32) func(context.Context, []byte) (replicated.Commit, error) {
 	return func(ctx context.Context, batch []byte) (replicated.Commit, error) {
 		reply, err := f.owner.Call(ctx, callApply, binary.BigEndian.AppendUint32(batch, number))
 		if err != nil {
@@ -199,7 +200,7 @@ func (f *followerFabrics) sender(number uint32) func(context.Context, []byte) (r
 		if err != nil {
 			return commit, err
 		}
-		return commit, f.await(commit)
+		return commit, f.awaitApplied(commit)
 	}
 }
 
@@ -215,11 +216,11 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 	} else if err != nil {
 		return nil, err
 	}
-	err = f.change(func() error {
+	err = f.withLock(func() error {
 		defer n.routes.Set(name, "")
 		defer n.db.delegated.Delete(h.reg.Number)
 		f.tokens.Delete(r.ID)
-		f.checked.Delete(name)
+		f.confirmedAt.Delete(name)
 		h.Demote() // its services still find the fabric while they stop
 		carried = n.web.service.TakeCarryover(name)
 		return errors.Join(h.close(), n.db.of(h.reg.Number).Close(), f.followForRegions(h))

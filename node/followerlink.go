@@ -33,19 +33,19 @@ type followerLink struct {
 	resigned atomic.Bool
 }
 
-// available reports whether the follower takes fabrics.
-func (l *followerLink) available() bool {
+// acceptsFabrics reports whether fabrics can be delegated to the follower.
+func (l *followerLink) acceptsFabrics() bool {
 	return l != nil && l.load.Load() != nil && !l.resigned.Load() && l.conn.Context().Err() == nil
 }
 
-func (l *followerLink) handleFollower() {
+func (l *followerLink) registerHandlers() {
 	n := l.node
 	rpc.HandleJSON(l.conn, callAttach, l.attach)
 	rpc.HandleJSON(l.conn, callLookUp, l.readableFabric)
 	rpc.HandleJSON(l.conn, callMeshState, func(_ context.Context, f routing.Fabric) (api.MeshState, error) { return n.MeshState(f.Tenant, f.Name) })
 	l.conn.Handle(callReadIndex, l.readIndex)
 	l.conn.Handle(callApply, l.apply)
-	l.conn.Handle(methodRegion, n.regions.answerMachine)
+	l.conn.Handle(methodRegion, n.regions.serveRelayedCall)
 	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
 		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric)
 	})
@@ -98,15 +98,17 @@ func (l *followerLink) apply(_ context.Context, body []byte) ([]byte, error) {
 // send passes a frame on to another location, if its fabric still runs on this follower.
 func (l *followerLink) send(body []byte, maxWaiting int) error {
 	e := decodeMeshEvent(body)
-	if !l.runs(l.node.fabricByID(e.fabric)) || l.conn.Context().Err() != nil {
+	if !l.isDelegateOf(l.node.fabricByID(e.fabric)) || l.conn.Context().Err() != nil {
 		return errNotDelegated
 	}
 	return l.node.transport.SendBehind(e.peer, e.frame(), maxWaiting)
 }
 
-func (l *followerLink) runs(h *hosted) bool { return h != nil && h.remote != nil && h.remote.to == l }
+func (l *followerLink) isDelegateOf(h *hosted) bool {
+	return h != nil && h.remote != nil && h.remote.delegate == l
+}
 
-func (l *followerLink) announce(change routeChange) {
+func (l *followerLink) announceRoute(change routeChange) {
 	if change.Machine == l.name { // a follower learns of its own fabrics only through callAdopt
 		return
 	}
@@ -140,11 +142,11 @@ func (l *followerLink) poll() {
 		}
 		for id, r := range report.Fabrics {
 			h := n.fabricByID(id)
-			if !l.runs(h) || h.remote.grant.Token() != r.Token {
+			if !l.isDelegateOf(h) || h.remote.grant.Token() != r.Token {
 				continue
 			}
 			r.mirrorInto(h)
-			if reason := n.delegator.needsOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) {
+			if reason := n.delegator.reasonToStayOnOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) {
 				n.log.Info("a fabric returns to the owner", "fabric", id, "because", reason)
 				recalls.Go(func() { n.delegator.recallIf(h.reg.route(), func(now *hosted) bool { return now == h }) })
 			}

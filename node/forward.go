@@ -31,7 +31,7 @@ func (h *hosted) startForwarding() {
 	h.forwarder.Store(forwarding.New(forwarding.Config{ID: h.reg.ID, Fabric: h.fabric, System: system.fabric, Clock: n.env.Clock,
 		Holders: func() []mesh.Peer { return h.nearestHolders(system.fabric) },
 		Call: func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error) {
-			return n.transport.CallKept(ctx, to, forwarding.Method, body)
+			return n.transport.CallPooled(ctx, to, forwarding.Method, body)
 		},
 		Go: func(work func(context.Context)) {
 			if n.ctx.Err() == nil {
@@ -71,8 +71,8 @@ func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 	return out
 }
 
-// holderOf returns the handler of requests that other locations forward here.
-func holderOf(n *Node) forwarding.Holder {
+// forwardedHandler returns the handler of requests that other locations forward here.
+func forwardedHandler(n *Node) forwarding.Holder {
 	return forwarding.Holder{Serve: n.web.server.ServeForwarded, Find: func(id string) (held, system *fabric.Fabric) {
 		h := n.fabricByID(id)
 		if h == nil || !n.started.Load() || h.copying() {
@@ -88,8 +88,8 @@ func holderOf(n *Node) forwarding.Holder {
 // copying reports whether this location cannot serve the fabric from its own copy yet.
 func (h *hosted) copying() bool { return !h.fabric.Here() || !h.forwarder.Load().Local() }
 
-// maxAnnounced bounds the fabrics that the directory (in the system fabric) lists as being copied to one location.
-const maxAnnounced = 64
+// maxAnnouncedCopies bounds the fabrics that the directory (in the system fabric) lists as being copied to one location.
+const maxAnnouncedCopies = 64
 
 // copiesUnderWay returns the space-separated ids of the fabrics being copied here, for the
 // directory. Locations in one process ask each other instead.
@@ -101,7 +101,7 @@ func copiesUnderWay(n *Node) string {
 		}
 	}
 	slices.Sort(ids)
-	return strings.Join(ids[:min(len(ids), maxAnnounced)], " ")
+	return strings.Join(ids[:min(len(ids), maxAnnouncedCopies)], " ")
 }
 
 // markCopying flags the locations of a fabric that have no complete copy. It prefers the

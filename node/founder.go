@@ -234,11 +234,11 @@ func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) 
 		}
 	}
 	evicted := founder.State != member.Joined
-	wanted := slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == founder.Name && p.State == "down" })
+	needsProbe := slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == founder.Name && p.State == "down" })
 	if evicted {
-		wanted = n.env.Clock.WallMs()-founder.Evict.Time.Millis() < probeAfterEviction.Milliseconds()
+		needsProbe = n.env.Clock.WallMs()-founder.Evict.Time.Millis() < probeAfterEviction.Milliseconds()
 	}
-	if !known || !wanted || founder.Name == n.cfg.Location.Name {
+	if !known || !needsProbe || founder.Name == n.cfg.Location.Name {
 		return target, 0
 	}
 	up, remaining := system.heard(), members.Remaining()

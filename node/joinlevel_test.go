@@ -97,7 +97,7 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"WebAssembly", storeFunction(function.Function{Language: function.WebAssembly}), feature.Functions},
 		{"an action", storeFunction(function.Function{Action: true}), feature.Applications},
 		{"an application", storeReserved(reserved.Application), feature.Applications},
-		{"timers", function.MakeTimers, feature.Functions},
+		{"timers", function.EnsureTimerCollections, feature.Functions},
 		{"a plain schedule", storeFunction(function.Function{Schedule: "0 3 * * mon-fri"}), 0},
 		{"a function with a time zone", storeFunction(function.Function{Schedule: "CRON_TZ=Asia/Tokyo 0 3 * * *"}), feature.TimeZones},
 		{"a pipeline that reads topics", storePipeline("CREATE SOURCE s WITH (topic.field = 't') (t STRING); INSERT INTO o SELECT t FROM s;"), feature.Topics},

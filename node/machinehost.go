@@ -28,10 +28,11 @@ type machineHost struct {
 	shared shared
 	log    *slog.Logger
 	url    string
-	// forgetting is held while this machine leads. The Node then destroys the encryption keys of dropped fabrics, between backups, in place of Maintain.
-	forgetting sync.Mutex
-	handoff    handoffWatch
-	cleaning   sync.Mutex // held while salvage files (salvage.go) are rewritten
+	// keyDeletionMu is held while this machine leads, so that Maintain does not destroy the encryption keys of dropped fabrics. The
+	// Node then does that itself, between backups.
+	keyDeletionMu sync.Mutex
+	handoff       handoffWatch
+	salvageMu     sync.Mutex // held while salvage files (salvage.go) are rewritten
 }
 
 // ownership holds the resources of a Node on the leading machine (the owner) of a location that has several.
@@ -42,10 +43,10 @@ type ownership struct {
 	handoff *backup.Handoff // where the previous owner's continuous backup stopped, or nil
 }
 
-func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
-	return pebble.Options{FS: h.shared.fs, Shared: h.shared.cache, MemtableBytes: h.cfg.Limits.Memtable, Memtables: h.shared.memtables, OnFatal: failed,
+func (h *machineHost) storeOptions(onFailure func(error)) pebble.Options {
+	return pebble.Options{FS: h.shared.fs, Shared: h.shared.cache, MemtableBytes: h.cfg.Limits.Memtable, Memtables: h.shared.memtables, OnFatal: onFailure,
 		Records:   h.shared.records,
-		OnDamage:  func(d pebble.Damage) { failed(fmt.Errorf("%w: file %s: %v", kv.ErrCorrupt, d.File, d.Err)) },
+		OnDamage:  func(d pebble.Damage) { onFailure(fmt.Errorf("%w: file %s: %v", kv.ErrCorrupt, d.File, d.Err)) },
 		OnWarning: func(err error) { h.log.Warn("store", "error", err) }}
 }
 
@@ -102,10 +103,10 @@ func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 	scrubbing.Go(func() { scrub(ctx, db, clock, h.log) })
 	var checked []uint32
 	for encrypted, _ := db.Encryption(); encrypted && env.Sleep(ctx, clock, dropCheckInterval) == nil; {
-		if numbers, err := newRegistry(db).numbers(); err == nil && !slices.Equal(numbers, checked) && h.forgetting.TryLock() {
+		if numbers, err := newRegistry(db).numbers(); err == nil && !slices.Equal(numbers, checked) && h.keyDeletionMu.TryLock() {
 			checked = numbers
 			forgetDropped(db, h.log)
-			h.forgetting.Unlock()
+			h.keyDeletionMu.Unlock()
 		}
 	}
 }
@@ -118,10 +119,10 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 	}
 	s := h.newShared()
 	s.owned = owned
-	h.forgetting.Lock()
+	h.keyDeletionMu.Lock()
 	n, err := startServing(ctx, h.cfg, s, func() {
 		closeFunctions(s.functions)
-		h.forgetting.Unlock()
+		h.keyDeletionMu.Unlock()
 	})
 	if err != nil {
 		return nil, err

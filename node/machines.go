@@ -35,8 +35,8 @@ func StartMachine(ctx context.Context, cfg Config) (*Machine, error) {
 
 // startMachineOn is StartMachine with a given clock, network and disk.
 func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Machine, error) {
-	if wrong := cfg.Validate(); len(wrong) > 0 {
-		return nil, fmt.Errorf("%w: %s", ErrConfiguration, wrong[0])
+	if problems := cfg.Validate(); len(problems) > 0 {
+		return nil, fmt.Errorf("%w: %s", ErrConfiguration, problems[0])
 	}
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: sync.OnceValues(pages)}
 	var err error
@@ -50,8 +50,8 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 	return startMachine(ctx, cfg, s, s.cache.Close)
 }
 
-// startMachine calls last when the machine has stopped, or has failed to start.
-func startMachine(ctx context.Context, cfg Config, s shared, last func()) (_ *Machine, err error) {
+// startMachine calls cleanup when the machine has stopped, or has failed to start.
+func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ *Machine, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
 	s.followed = new(fabric.Followers)
 	host := &machineHost{cfg: cfg, shared: s, log: cfg.Logger.With("location", cfg.Location.Name)}
@@ -61,7 +61,7 @@ func startMachine(ctx context.Context, cfg Config, s shared, last func()) (_ *Ma
 	m := &Machine{release: sync.OnceFunc(func() {
 		stop()
 		work.Wait()
-		last()
+		cleanup()
 	})}
 	config, err := host.machineConfig(ctx, certificates)
 	if err == nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// figureKeys is the store's key prefix for the history of the location's metrics ("figures").
-var figureKeys = []byte("nh")
+// metricHistoryPrefix is the store's key prefix for the history of the location's metrics ("figures").
+var metricHistoryPrefix = []byte("nh")
 
 // counterSample is a snapshot of a location's counters.
 type counterSample struct {
@@ -30,15 +30,15 @@ type counterSample struct {
 	store                    kv.Metrics
 }
 
-// locationFigures defines each recorded figure as a function of two samples.
-var locationFigures = []struct {
+// recordedMetrics defines each metric of the history as a function of two samples.
+var recordedMetrics = []struct {
 	figures.Figure
 	compute func(now, before *counterSample) float64
 }{
-	{figures.Figure{Name: "succeeded"}, class(2)},
-	{figures.Figure{Name: "redirected"}, class(3)},
-	{figures.Figure{Name: "refused"}, class(4)},
-	{figures.Figure{Name: "failed"}, class(5)},
+	{figures.Figure{Name: "succeeded"}, statusClassRate(2)},
+	{figures.Figure{Name: "redirected"}, statusClassRate(3)},
+	{figures.Figure{Name: "refused"}, statusClassRate(4)},
+	{figures.Figure{Name: "failed"}, statusClassRate(5)},
 	{figures.Figure{Name: "p50Ms", Max: true}, percentile(0.5)},
 	{figures.Figure{Name: "p95Ms", Max: true}, percentile(0.95)},
 	{figures.Figure{Name: "p99Ms", Max: true}, percentile(0.99)},
@@ -78,8 +78,8 @@ func rate(compute func(*counterSample) uint64) func(now, before *counterSample) 
 	}
 }
 
-// class reports the rate of HTTP replies whose status begins with the digit c.
-func class(c int) func(now, before *counterSample) float64 {
+// statusClassRate reports the rate of HTTP replies whose status begins with the digit c.
+func statusClassRate(c int) func(now, before *counterSample) float64 {
 	return rate(func(r *counterSample) uint64 { return r.web.Classes[c] })
 }
 
@@ -93,7 +93,7 @@ func percentile(quantile float64) func(now, before *counterSample) float64 {
 	}
 }
 
-// meter samples and records the figures of a location.
+// meter samples and records the metrics of a location.
 type meter struct {
 	node     *Node
 	recorder *figures.Recorder
@@ -102,10 +102,10 @@ type meter struct {
 // newMeter loads the recorded history.
 func newMeter(n *Node) (*meter, error) {
 	var list []figures.Figure
-	for _, m := range locationFigures {
+	for _, m := range recordedMetrics {
 		list = append(list, m.Figure)
 	}
-	recorder, err := figures.Open(n.db, figureKeys, list)
+	recorder, err := figures.Open(n.db, metricHistoryPrefix, list)
 	n.usage.node = n
 	return &meter{n, recorder}, err
 }
@@ -119,10 +119,10 @@ func (m *meter) run(ctx context.Context) {
 	}
 }
 
-// record stores the figures since an earlier sample, and returns the current sample.
+// record stores the metrics for the time since an earlier sample, and returns the current sample.
 func (m *meter) record(before *counterSample) *counterSample {
-	now, values := m.read(), make([]float64, len(locationFigures))
-	for i, f := range locationFigures {
+	now, values := m.read(), make([]float64, len(recordedMetrics))
+	for i, f := range recordedMetrics {
 		values[i] = f.compute(now, before)
 	}
 	if err := m.recorder.Add(m.node.env.Clock.WallMs(), values); err != nil {
@@ -147,7 +147,7 @@ func (m *meter) read() *counterSample {
 	return r
 }
 
-// History returns the history of this location's figures, or of a tenant's usage here.
+// History returns the history of this location's metrics, or of a tenant's usage here.
 func (n *Node) History(tenant, span string) (api.History, error) {
 	if tenant != "" {
 		return n.usage.read(tenant, span)
@@ -158,7 +158,7 @@ func (n *Node) History(tenant, span string) (api.History, error) {
 		}
 		out := api.History{StepMs: s.Step().Milliseconds()}
 		out.At, out.Columns = n.meter.recorder.Read(s, n.env.Clock.WallMs())
-		for _, m := range locationFigures {
+		for _, m := range recordedMetrics {
 			out.Names = append(out.Names, m.Name)
 		}
 		return out, nil

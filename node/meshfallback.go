@@ -16,49 +16,51 @@ import (
 // to the last known leader, so two locations that both lose their leaders would otherwise never meet again.
 type fallbackNet struct {
 	env.Net
-	clock  env.Clock
-	others sync.Map // an address to the []string of its location's other addresses
+	clock      env.Clock
+	alternates sync.Map // an address to the []string of its location's other addresses
 }
 
 // fallbackDelay is how long an address may be silent before the next one is tried in parallel.
 const fallbackDelay = 500 * time.Millisecond
 
-func (f *fallbackNet) learn(p place) {
+// updateAlternates records the machine addresses in a location's directory entry.
+func (f *fallbackNet) updateAlternates(p place) {
 	if p.Machines == "" {
-		f.others.Delete(p.Address)
+		f.alternates.Delete(p.Address)
 		return
 	}
-	f.others.Store(p.Address, slices.DeleteFunc(strings.Fields(p.Machines), func(address string) bool { return address == p.Address }))
+	f.alternates.Store(p.Address, slices.DeleteFunc(strings.Fields(p.Machines), func(address string) bool { return address == p.Address }))
 }
 
 // Dial implements env.Net.
 func (f *fallbackNet) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	others, _ := f.others.Load(address)
+	others, _ := f.alternates.Load(address)
 	rest, _ := others.([]string)
 	return f.dialFirst(ctx, network, address, rest)
 }
 
+// dialFirst dials address and, after fallbackDelay or a failure, the rest in the same way. It returns the first connection to succeed.
 func (f *fallbackNet) dialFirst(ctx context.Context, network, address string, rest []string) (net.Conn, error) {
 	if len(rest) == 0 {
 		return f.Net.Dial(ctx, network, address)
 	}
-	ctx, connected := context.WithCancel(ctx)
-	defer connected()
-	headStart, failed := context.WithCancel(ctx)
+	ctx, cancelDials := context.WithCancel(ctx)
+	defer cancelDials()
+	headStart, endHeadStart := context.WithCancel(ctx)
 	var fallback net.Conn
 	var fallbackErr error
 	var dialling sync.WaitGroup
 	dialling.Go(func() {
 		_ = env.Sleep(headStart, f.clock, fallbackDelay)
 		if fallback, fallbackErr = f.dialFirst(ctx, network, rest[0], rest[1:]); fallbackErr == nil {
-			connected()
+			cancelDials()
 		}
 	})
 	conn, err := f.Net.Dial(ctx, network, address)
 	if err == nil {
-		connected()
+		cancelDials()
 	}
-	failed()
+	endHeadStart()
 	dialling.Wait()
 	switch {
 	case err != nil && fallbackErr != nil:

@@ -113,10 +113,10 @@ func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 }
 
 // remoteRunner stands for the replication of a fabric that runs on another machine. On the owner it forwards calls to that
-// machine. On a follower it is a placeholder, and the field to is nil.
+// machine. On a follower it is a placeholder, and delegate is nil.
 type remoteRunner struct {
 	fabric   string
-	to       *followerLink
+	delegate *followerLink
 	grant    *replicated.Grant
 	status   atomic.Pointer[replication.Status]
 	recalled atomic.Bool // the owner has begun to take the fabric back; see followerLink.poll
@@ -129,10 +129,10 @@ func (r *remoteRunner) Status() replication.Status {
 
 // Await implements replicator.
 func (r *remoteRunner) Await(ctx context.Context, w replication.Want) error {
-	if r.to == nil {
+	if r.delegate == nil {
 		return errNotDelegated
 	}
-	_, err := rpc.CallJSON[any](ctx, r.to.conn, callAwait, awaitRequest{r.fabric, w})
+	_, err := rpc.CallJSON[any](ctx, r.delegate.conn, callAwait, awaitRequest{r.fabric, w})
 	if err != nil {
 		return api.Fail(api.DeadlineExceeded, "other locations have not answered: %v", err)
 	}
@@ -160,5 +160,5 @@ func (*remoteRunner) Close() {}
 
 func (r *remoteRunner) relay(e meshEvent) {
 	e.fabric = r.fabric
-	_ = e.sendOn(r.to.conn) // a closed connection ends the delegation
+	_ = e.sendOn(r.delegate.conn) // a closed connection ends the delegation
 }

@@ -18,9 +18,9 @@ import (
 // maxCopySources bounds the locations from which a new member copies a large fabric.
 const maxCopySources = 8
 
-// unheardAfter is how long a location without a link counts as up after its last claim (the progress summary that each member
+// claimTimeoutMs is how long a location without a link counts as up after its last claim (the progress summary that each member
 // sends), in milliseconds. In a quiescent fabric, claims come every 5 s and take up to 2 s per hop.
-const unheardAfter = 20_000
+const claimTimeoutMs = 20_000
 
 // dial records the links that the fabric's replication wants. It updates the transport in
 // the background, so that replication does not wait for the directory.
@@ -86,10 +86,10 @@ func (l *linkGrace) setDialled(peers []mesh.Peer) {
 	l.asked = peers
 }
 
-// keeps reports whether a stream stays during the grace period. Only streams that this
+// shouldKeep reports whether a stream stays during the grace period. Only streams that this
 // location requested do. If it took over one that only the peer requested, it would close that
 // stream after the period, while the peer still wants it.
-func (l *linkGrace) keeps(p mesh.PeerStatus) bool {
+func (l *linkGrace) shouldKeep(p mesh.PeerStatus) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return p.State == "up" && slices.ContainsFunc(l.asked, func(a mesh.Peer) bool { return a.Name == p.Name })
@@ -140,7 +140,7 @@ func wantedLinks(n *Node) map[string]bool {
 	}
 	if !n.linkGrace.expired(system.fabric.Status().Members, n.env.Clock.Monotonic()) {
 		for _, p := range n.transport.Peers() {
-			out[p.Name] = out[p.Name] || n.linkGrace.keeps(p)
+			out[p.Name] = out[p.Name] || n.linkGrace.shouldKeep(p)
 		}
 	}
 	n.mu.Lock()
@@ -227,15 +227,14 @@ func peerNames(n *Node) map[string]bool {
 	return out
 }
 
-// heard returns the members that are up: those with a stream to this location, and those
-// whose claims are relayed.
+// heard reports, by name, which members are up: those with a stream to this location, and those whose claims are relayed.
 func (h *hosted) heard() map[string]bool {
 	out := map[string]bool{}
 	for _, p := range h.node.streams.Peers() {
 		out[p.Name] = p.State == "up"
 	}
 	for _, m := range h.runner().Status().Members {
-		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < unheardAfter
+		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < claimTimeoutMs
 	}
 	return out
 }
@@ -251,7 +250,7 @@ func (n *Node) addressOf(m member.Member) string {
 		// An error means that the directory has not arrived yet.
 		if d, found, err := v.Get(locationsCollection, m.Name); err == nil && found {
 			if doc, err := d.Value(); err == nil && placeOf(doc).Address != "" {
-				n.meshNet.learn(placeOf(doc.Clone()))
+				n.meshNet.updateAlternates(placeOf(doc.Clone()))
 				return placeOf(doc).Address
 			}
 		}

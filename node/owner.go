@@ -41,7 +41,7 @@ func (h *hosted) Promote() {
 		h.owner.stops = append(h.owner.stops, start(h))
 	}
 	if h.node.fabricByID(h.reg.ID) == h { // the answers of peers are dropped until Node.host has registered the fabric
-		h.introduce()
+		h.introduce() // reports the connected peers to replication
 	}
 }
 
@@ -67,8 +67,8 @@ func (s *runningServices) stopAfter(n int) {
 func startReplication(h *hosted) (stop func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	clear(h.told) // a new runner knows no peers
-	h.drive()
+	clear(h.told)                        // forget which peers were reported as up: a new runner knows none
+	h.drive()                            // starts the replication runner
 	return func() { h.runner().Close() } // looked up late, because a rejoin replaces the runner
 }
 
@@ -93,7 +93,7 @@ func recordDeadLetterSources(ctx context.Context, e compute.Env) {
 }
 
 func startViews(h *hosted) (stop func()) {
-	views := matview.New(upkeepConfig(h))
+	views := matview.New(matviewConfig(h))
 	h.views.Store(views)
 	if h.fabric.Scope.Region != "" {
 		views.FollowParent(h.notifyViews)
@@ -161,7 +161,7 @@ func (s *runningServices) handOver(ctx context.Context, f *fabric.Fabric, r *rep
 	s.stopAfter(1)
 	if _, shared := f.Collection(fabric.PartitionsCollection); shared && r != nil {
 		self, _ := f.Membership()
-		awaitCopy(ctx, r, clock.VectorOf(clock.Row{Origin: self, Time: f.Seen().At(self)}))
+		awaitReplicated(ctx, r, clock.VectorOf(clock.Row{Origin: self, Time: f.Seen().At(self)}))
 	}
 }
 
@@ -171,8 +171,8 @@ const (
 	peerCheckInterval = 50 * time.Millisecond
 )
 
-// awaitCopy waits up to handOverTimeout until another location has the given entries, as long as one is connected.
-func awaitCopy(ctx context.Context, r *replication.Runner, entries clock.Vector) {
+// awaitReplicated waits up to handOverTimeout until another location has the given entries, as long as one is connected.
+func awaitReplicated(ctx context.Context, r *replication.Runner, entries clock.Vector) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	for ctx.Err() == nil && hasConnectedPeer(r.Status()) {

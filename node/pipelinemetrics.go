@@ -11,7 +11,7 @@ import (
 )
 
 func (s fabricScrape) collectPipelines(ctx context.Context) error {
-	if !s.call.Rights.Operation("listPipelines") {
+	if !s.call.Rights.AllowsOperation("listPipelines") {
 		return nil
 	}
 	all, err := pipelines.Of(s.service).List(ctx, s.call)

@@ -21,8 +21,8 @@ import (
 const (
 	// everywhereLevel is the first feature level that reads listing.Listing.Everywhere.
 	everywhereLevel = feature.Cells
-	// adoptionWait bounds how long a new location delays its start to be admitted to its fabrics.
-	adoptionWait = 10 * time.Second
+	// fabricJoinTimeout bounds how long a new location delays its start to be admitted to its fabrics.
+	fabricJoinTimeout = 10 * time.Second
 )
 
 // placement keeps each fabric's list of locations (listing.Listing) consistent with the locations that the installation (the planet) has.
@@ -33,7 +33,7 @@ type placement struct {
 
 func (n *Node) placement() placement { return placement{n, n.fabricByID(systemID)} }
 
-// choose sets the locations of a listing: those named, or without names all current ones.
+// choose sets the locations of a listing to names, or to all current locations if names is empty.
 func (p placement) choose(ctx context.Context, l *listing.Listing, names []string) error {
 	planet := everywhere(p.node)
 	l.Everywhere = api.IsEverywhere(names)
@@ -143,7 +143,7 @@ func (p placement) awaitFabrics(ctx context.Context) {
 	if len(p.system.sources) == 0 {
 		return // it was a member before this start
 	}
-	ctx, cancel := context.WithTimeout(ctx, adoptionWait)
+	ctx, cancel := context.WithTimeout(ctx, fabricJoinTimeout)
 	defer cancel()
 	for id, l := range n.listings() {
 		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil {
@@ -162,7 +162,7 @@ func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool
 	if !l.Lives() || !l.Locations[n.cfg.Location.Name] {
 		return false, nil
 	}
-	e := evictor{node: n, request: api.Eviction{Locations: []string{n.cfg.Location.Name}}, only: l.ID}
+	e := evictor{node: n, request: api.Eviction{Locations: []string{n.cfg.Location.Name}}, fabricID: l.ID}
 	if e.survey(ctx, []listing.Listing{l}).Plan(l.ID, l.Locations).Outcome != eviction.Lost {
 		return false, nil
 	}

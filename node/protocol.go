@@ -40,11 +40,11 @@ func (n *Node) run(ctx context.Context, next stepFunc, do func(context.Context, 
 
 // run runs a protocol of the fabric.
 func (h *hosted) run(ctx context.Context, next stepFunc) ([]byte, error) {
-	return h.node.run(ctx, next, h.do)
+	return h.node.run(ctx, next, h.performEffect)
 }
 
-// do performs an effect in the fabric.
-func (h *hosted) do(ctx context.Context, e cluster.Effect) error {
+// performEffect carries out a protocol's effect on the fabric.
+func (h *hosted) performEffect(ctx context.Context, e cluster.Effect) error {
 	switch e := e.(type) {
 	case cluster.Append:
 		return h.appendMember(ctx, e)
@@ -81,14 +81,14 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return n.letJoin(ctx, from, body)
 	case cluster.MethodEvict:
 		e := &cluster.Evict{}
-		return n.answerWith(ctx, body, &e.Request, &e.Request.Fabric, &e.Fabric, e.Next)
+		return n.serveProtocol(ctx, body, &e.Request, &e.Request.Fabric, &e.Fabric, e.Next)
 	case cluster.MethodAnchor:
 		p := &cluster.PassAnchor{}
-		return n.answerWith(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
+		return n.serveProtocol(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
 	case forwarding.Method:
-		return holderOf(n).Answer(ctx, from, body)
+		return forwardedHandler(n).Answer(ctx, from, body)
 	case methodRegion:
-		return n.regions.answerLocation(ctx, from, body)
+		return n.regions.serveLocationCall(ctx, from, body)
 	case methodProbe:
 		if string(body) == n.cfg.Location.Name {
 			n.founder.contact(from)
@@ -106,9 +106,9 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 	return nil, &mesh.CallError{Code: codeUnknownMethod, Message: fmt.Sprintf("method %q is not known", method)}
 }
 
-// answerWith decodes a request, finds its fabric and runs the protocol that answers it.
+// serveProtocol decodes a request, finds its fabric and runs the protocol that answers it.
 // request, id and view point into the protocol's state: decoding sets *id, and *view receives the fabric.
-func (n *Node) answerWith(ctx context.Context, body []byte, request any, id *string, view *cluster.Fabric, next stepFunc) ([]byte, error) {
+func (n *Node) serveProtocol(ctx context.Context, body []byte, request any, id *string, view *cluster.Fabric, next stepFunc) ([]byte, error) {
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
@@ -170,8 +170,8 @@ func (v fabricView) Remembered(name string) (cluster.Admission, error) {
 // Up implements cluster.Fabric.
 func (v fabricView) Up(name string) bool { return v.heard()[name] }
 
-// Lacking implements cluster.Fabric.
-func (v fabricView) Lacking() string {
+// LaggingMember implements cluster.Fabric.
+func (v fabricView) LaggingMember() string {
 	status := v.fabric.Status()
 	return v.runner().Status().Lacking(status.Members, status.Vector.At(status.Self))
 }

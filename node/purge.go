@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	purgeRemovals = 1000             // writes per transaction
-	viewsTimeout  = 10 * time.Second // of one wait for materialized queries
+	maxRemovalsPerCommit = 1000             // writes per transaction
+	viewsTimeout         = 10 * time.Second // limits one wait for materialized queries
 )
 
 // regionPurger physically removes erased or moved persons (closed data subjects) from this location's copy of a region; see cluster/subject.
@@ -82,14 +82,14 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 // removeAuxiliaryData removes what a subject has besides its documents, such as timers, messages and time-series points.
 func removeAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for {
-		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, purgeRemovals) })
+		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, maxRemovalsPerCommit) })
 		if err == nil && len(writes) > 0 {
 			_, err = f.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true})
 		}
 		if err != nil {
 			return err
 		}
-		if len(writes) < purgeRemovals {
+		if len(writes) < maxRemovalsPerCommit {
 			return e.Sweep().Run(ctx, f)
 		}
 	}
@@ -114,8 +114,9 @@ func purgeRetry() backoff.Policy {
 	return backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Minute}
 }
 
-// returnedRecord holds the member number (clock.Origin) under which this location last finished purgeAfterReturn. A rejoin changes the number.
-const returnedRecord = "\x01purged-for"
+// purgedOriginKey names the record with the member number (clock.Origin) under which this location last finished
+// purgeAfterReturn. A rejoin changes the number.
+const purgedOriginKey = "\x01purged-for"
 
 // purgeAfterReturn purges all erased subjects at a location that was evicted or restored. The erasures may have finished without it, so
 // nothing else would remove the subjects from its salvage files (salvage.go), its local state and the store's files with its earlier data.
@@ -124,7 +125,7 @@ func (p regionPurger) purgeAfterReturn(ctx context.Context) {
 	if !slices.ContainsFunc(status.Members.Members(), func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }) {
 		return
 	}
-	record := fabric.RecordWrite{Key: returnedRecord, Data: []byte(status.Self.String())}
+	record := fabric.RecordWrite{Key: purgedOriginKey, Data: []byte(status.Self.String())}
 	e, err := inView(f, func(v *fabric.View) (fabric.Erasure, error) {
 		if stored, _, err := f.Streams().Record(v, record.Key); err != nil || slices.Equal(stored, record.Data) {
 			return fabric.Erasure{}, err
@@ -167,19 +168,19 @@ func newFilePurger(db *store, folder string, s *shared, log *slog.Logger) filePu
 	return p
 }
 
-// departedSpace is a key prefix. Each key ends in the number of a region that has left the location and may still be in its files.
-const departedSpace = "np"
+// departedPrefix is a key prefix. Each key ends in the number of a region that has left the location and may still be in its files.
+const departedPrefix = "np"
 
-// run purges the ranges of r, and all regions that have left the location, since one may be an earlier copy of r's region. It returns their keys in
-// departedSpace. The last batch that the store has applied must not hold the data.
+// run purges the ranges of r, and all regions that have left the location, since one may be an earlier copy of r's region. It
+// returns their keys under departedPrefix. The last batch that the store has applied must not hold the data.
 func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [][]byte, err error) {
-	it, err := p.db.Scan([]byte(departedSpace), layout.End([]byte(departedSpace)))
+	it, err := p.db.Scan([]byte(departedPrefix), layout.End([]byte(departedPrefix)))
 	if err != nil {
 		return nil, err
 	}
 	for it.Next() {
 		departed = append(departed, slices.Clone(it.Key()))
-		r.Ranges = append(r.Ranges, prefixRange(layout.Prefix(binary.BigEndian.Uint32(it.Key()[len(departedSpace):]))))
+		r.Ranges = append(r.Ranges, prefixRange(layout.Prefix(binary.BigEndian.Uint32(it.Key()[len(departedPrefix):]))))
 	}
 	if err := it.Close(); err != nil || len(r.Ranges) == 0 {
 		return nil, err
@@ -210,15 +211,15 @@ func purgeFolder(ctx context.Context, db *pebble.DB, folder string, r machine.Pu
 
 // PurgeFiles implements machine.Host.
 func (h *machineHost) PurgeFiles(db *pebble.DB, r machine.PurgeRequest) error {
-	h.cleaning.Lock()
-	defer h.cleaning.Unlock()
+	h.salvageMu.Lock()
+	defer h.salvageMu.Unlock()
 	return cleanSalvageFiles(db.Files(), h.cfg.Data, r)
 }
 
 // markDeparted lists a region whose data is deleted, so that purgeDeparted also finds it after a restart.
 func (p filePurger) markDeparted(number uint32) error {
 	batch := p.db.NewBatch()
-	batch.Set(binary.BigEndian.AppendUint32([]byte(departedSpace), number), nil)
+	batch.Set(binary.BigEndian.AppendUint32([]byte(departedPrefix), number), nil)
 	return newRegistry(p.db).apply(batch)
 }
 

@@ -27,18 +27,18 @@ import (
 // conflict.
 
 const (
-	recommitRetry   = time.Second
-	recommitTimeout = 30 * time.Second // per transaction
-	unsentBatch     = 4 << 20          // bytes per write to the store
+	recommitRetryInterval = time.Second
+	recommitTimeout       = 30 * time.Second // per transaction
+	unsentBatchBytes      = 4 << 20          // bytes per write to the store
 )
 
 func unsentPrefix(id string) []byte {
 	return append(append(append([]byte(nil), unsentSpace...), id...), 0)
 }
 
-// keepUnsent stores this incarnation's transactions after a time. The salvage file (salvage.go) has them too,
+// saveUnsent stores this incarnation's transactions after a time. The salvage file (salvage.go) has them too,
 // so a failure is only logged and does not stop the rejoin.
-func (h *hosted) keepUnsent(after clock.Time) {
+func (h *hosted) saveUnsent(after clock.Time) {
 	if h.departure.sent.Load() {
 		return
 	}
@@ -50,7 +50,7 @@ func (h *hosted) keepUnsent(after clock.Time) {
 		key := binary.BigEndian.AppendUint32(unsentPrefix(h.reg.ID), uint32(stamp.Origin))
 		value := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(record)), uint64(incarnation.Incarnation))
 		batch.Set(binary.BigEndian.AppendUint64(key, uint64(stamp.Time)), append(value, record...))
-		if size += len(record); size < unsentBatch {
+		if size += len(record); size < unsentBatchBytes {
 			return nil
 		}
 		full := batch
@@ -101,7 +101,7 @@ func (h *hosted) commitAgain() {
 			n.log.Info("waiting to commit again what this location had written before", "fabric", h.reg.ID, "for", text)
 			lastError = text
 		}
-		_ = env.Sleep(ctx, n.env.Clock, recommitRetry)
+		_ = env.Sleep(ctx, n.env.Clock, recommitRetryInterval)
 	}
 }
 

@@ -37,17 +37,17 @@ type regionChange struct {
 	node *Node
 }
 
-type regionAdministration func(regionChange, context.Context) error
+type regionAdminHandler func(regionChange, context.Context) error
 
-// administration returns the handler of one of the methods above, or nil for any other method.
-func (c regionCall) administration() regionAdministration {
+// adminHandler returns the handler of one of the methods above, or nil for any other method.
+func (c regionCall) adminHandler() regionAdminHandler {
 	switch c.Method {
 	case methodCreateRegion:
 		return regionChange.create
 	case methodClaimRegion:
 		return regionChange.claim
 	case methodFoundRegion:
-		return regionChange.found
+		return regionChange.createAsFounder
 	case methodProbeRegion:
 		return regionChange.probe
 	case methodShrinkRegion:
@@ -56,7 +56,7 @@ func (c regionCall) administration() regionAdministration {
 	return nil
 }
 
-func (c regionCall) administer(ctx context.Context, do regionAdministration) ([]byte, error) {
+func (c regionCall) administer(ctx context.Context, do regionAdminHandler) ([]byte, error) {
 	change := regionChange{ref: c.ref(), node: c.node}
 	if err := json.Unmarshal(c.Body, &change.Change); err != nil {
 		return nil, err
@@ -67,8 +67,8 @@ func (c regionCall) administer(ctx context.Context, do regionAdministration) ([]
 	return json.Marshal(c.node.regions.system.Load().fabric.Seen())
 }
 
-// ask runs a method at the nearest of some locations that does not decline, and waits until the directory here shows the result.
-func (c regionChange) ask(ctx context.Context, method string, locations ...string) error {
+// callNearest runs a method at the nearest of some locations that does not decline, and waits until the directory here shows the result.
+func (c regionChange) callNearest(ctx context.Context, method string, locations ...string) error {
 	n, system := c.node, c.node.regions.system.Load().fabric
 	body, err := json.Marshal(c.Change)
 	if err != nil {
@@ -138,9 +138,9 @@ func (c regionChange) create(ctx context.Context) error {
 	}
 	if len(c.Locations) == 0 { // a shard: a region at all locations of the parent, which join it while the next shards are created
 		c.Locations = slices.Collect(maps.Keys(parent.Locations))
-		return c.ask(ctx, methodFoundRegion, c.Locations...)
+		return c.callNearest(ctx, methodFoundRegion, c.Locations...)
 	}
-	if err := c.ask(ctx, methodClaimRegion, anchorOf(h.fabric.Status().Members)); err != nil {
+	if err := c.callNearest(ctx, methodClaimRegion, anchorOf(h.fabric.Status().Members)); err != nil {
 		return err
 	}
 	c.awaitJoins(ctx, c.Locations)
@@ -154,22 +154,22 @@ func (c regionChange) claim(ctx context.Context) error {
 		return regional.Exists(c.ref)
 	}
 	defer creating.Delete(c.ref)
-	return c.ask(ctx, methodFoundRegion, c.Locations...) // the receiver first catches up with this location's directory
+	return c.callNearest(ctx, methodFoundRegion, c.Locations...) // the receiver first catches up with this location's directory
 }
 
 // awaitJoins gives new members a moment to copy the region. Slower ones do so in the background.
 func (c regionChange) awaitJoins(ctx context.Context, locations []string) {
-	ctx, cancel := context.WithTimeout(ctx, regionJoinWait)
+	ctx, cancel := context.WithTimeout(ctx, regionJoinTimeout)
 	defer cancel()
 	var probes sync.WaitGroup
 	for _, name := range locations {
-		probes.Go(func() { _ = c.ask(ctx, methodProbeRegion, name) })
+		probes.Go(func() { _ = c.callNearest(ctx, methodProbeRegion, name) })
 	}
 	probes.Wait()
 }
 
-// found creates the region, with this location as its first member.
-func (c regionChange) found(ctx context.Context) error {
+// createAsFounder creates the region, with this location as its first member.
+func (c regionChange) createAsFounder(ctx context.Context) error {
 	n := c.node
 	parent, err := c.parent()
 	if err != nil {
@@ -225,7 +225,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	}
 	c.awaitJoins(ctx, slices.DeleteFunc(slices.Clone(c.Locations), func(name string) bool { return r.Locations[name] }))
 	for {
-		err := c.ask(ctx, methodShrinkRegion, c.Locations...)
+		err := c.callNearest(ctx, methodShrinkRegion, c.Locations...)
 		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {
 			return err
 		}

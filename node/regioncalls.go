@@ -23,8 +23,8 @@ import (
 const (
 	methodRegion = "region" // between locations, and in both directions between machines
 
-	regionCallTimeout = 10 * time.Minute // for callers without a deadline
-	regionCatchUpWait = 2 * time.Second  // for entries that the caller has seen; then it tries another member
+	regionCallTimeout    = 10 * time.Minute // for callers without a deadline
+	regionCatchUpTimeout = 2 * time.Second  // limits the wait for entries that the caller has seen; the caller then tries another member
 )
 
 // regionCall is one call on its way through this machine.
@@ -49,7 +49,7 @@ func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regio
 	if f == nil {
 		return c.route(ctx)
 	}
-	if cmp.Or(location, here) == here && c.administration() == nil {
+	if cmp.Or(location, here) == here && c.adminHandler() == nil {
 		if reply, err := c.run(ctx); !isDeclined(err) {
 			return reply, err
 		}
@@ -86,9 +86,9 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		locations, reasons = locations[1:], append(reasons, c.From+" "+err.Error())
 	}
 	if len(locations) > 1 {
-		heard := c.node.regions.system.Load().heard()
-		up := filterUp(locations, heard)
-		locations = append(up, slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return heard[name] })...)
+		isUp := c.node.regions.system.Load().heard()
+		up := filterUp(locations, isUp)
+		locations = append(up, slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return isUp[name] })...)
 	}
 	for _, location := range locations {
 		reply, err := c.send(ctx, location)
@@ -119,7 +119,7 @@ func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
 	c.System, c.Parent = seen, parent.fabric.Seen()
 	ctx, cancel := context.WithTimeout(ctx, c.timeLeft(ctx))
 	defer cancel()
-	reply, err := n.transport.CallKept(ctx, mesh.Peer{Name: location, Address: n.addressOf(m)}, methodRegion, c.Encode())
+	reply, err := n.transport.CallPooled(ctx, mesh.Peer{Name: location, Address: n.addressOf(m)}, methodRegion, c.Encode())
 	switch {
 	case err == nil:
 		return regioncall.DecodeReply(reply)
@@ -156,8 +156,8 @@ func (c regionCall) inDoubt(receiver string) error {
 	return err
 }
 
-// answerMachine serves a call that another machine has relayed.
-func (d *regionDirectory) answerMachine(ctx context.Context, message []byte) ([]byte, error) {
+// serveRelayedCall serves a call that another machine has relayed.
+func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
 	if err != nil {
 		return nil, err
@@ -171,8 +171,8 @@ func (d *regionDirectory) answerMachine(ctx context.Context, message []byte) ([]
 	return regioncall.EncodeReply(c.run(ctx)), nil
 }
 
-// answerLocation serves the call of another location.
-func (d *regionDirectory) answerLocation(ctx context.Context, from string, message []byte) ([]byte, error) {
+// serveLocationCall serves the call of another location.
+func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
 	if err != nil || request.Region == "" {
 		return nil, &mesh.CallError{Code: "malformed", Message: "the call names no region"}
@@ -197,7 +197,7 @@ func (c regionCall) admit(ctx context.Context) error {
 	if !n.started.Load() {
 		return regioncall.Declined("is starting")
 	}
-	ctx, cancel := context.WithTimeout(ctx, regionCatchUpWait)
+	ctx, cancel := context.WithTimeout(ctx, regionCatchUpTimeout)
 	defer cancel()
 	for n.regions.system.Load().fabric.Await(ctx, c.System) == nil {
 		if parent, _ := n.find(c.Tenant, c.Fabric); parent != nil && parent.fabric.Here() && parent.fabric.Await(ctx, c.Parent) == nil {
@@ -220,7 +220,7 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 	if n.ctx.Err() != nil {
 		return nil, regioncall.Declined("is stopping")
 	}
-	if administer := c.administration(); administer != nil {
+	if administer := c.adminHandler(); administer != nil {
 		return c.administer(ctx, administer)
 	}
 	if n.routes == nil {
@@ -228,17 +228,17 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 	}
 	name := routing.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
 	for n.routes.AwaitMove(ctx, name) == nil {
-		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, errRegionMoves) || n.routes.Follower() {
+		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, errRegionMoving) || n.routes.Follower() {
 			return reply, err
 		}
 		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil || n.ctx.Err() != nil {
 			break
 		}
 	}
-	return nil, errRegionMoves
+	return nil, errRegionMoving
 }
 
-const errRegionMoves = regioncall.Declined("is moving the region to another machine")
+const errRegionMoving = regioncall.Declined("is moving the region to another machine")
 
 // runOnMachine handles the call here, or relays it to the machine that runs the region. A move of the region waits for a call that runs here.
 func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]byte, error) {
@@ -249,14 +249,14 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 	if n.routes.Enter(&visit, name, routing.Running) == nil {
 		defer visit.Finish(routing.RequestWork)
 		if n.routes.Sync(ctx) != nil {
-			return nil, errRegionMoves
+			return nil, errRegionMoving
 		}
 		return c.handle(ctx)
 	}
-	if h, _ := n.find(name.Tenant, name.Name); h != nil && h.remote != nil && h.remote.to != nil && h.remote.to.conn.Context().Err() == nil {
-		return c.relay(ctx, h.remote.to.conn)
+	if h, _ := n.find(name.Tenant, name.Name); h != nil && h.remote != nil && h.remote.delegate != nil && h.remote.delegate.conn.Context().Err() == nil {
+		return c.relay(ctx, h.remote.delegate.conn)
 	}
-	return nil, errRegionMoves
+	return nil, errRegionMoving
 }
 
 func (c regionCall) handle(ctx context.Context) ([]byte, error) {

@@ -14,10 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// The locations that hold a region (see regionDirectory) are a subset of those that hold its parent fabric: a location joins the parent
-// first, and leaves it last. To "hand over" a region is to send its other members all local commits before leaving.
+// The locations that hold a region (see regionDirectory) are a subset of those that hold its parent fabric: a location joins
+// the parent first, and leaves it last. To "hand over" a region is to send its other members all local commits before leaving.
+// A value of type named identifies a fabric by its id, tenant and name.
 
-// hasParent reports whether this location has the parent of a region in full. It is true for other fabrics.
+// hasParent reports whether this location has a complete copy of a region's parent. It is true for fabrics that are not regions.
 func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if !l.IsRegion() {
 		return true
@@ -38,8 +39,8 @@ func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	})
 }
 
-// followParent takes this location off the list of a region if a concurrent change has taken it off the parent's. It stays while no other
-// location can hold the region. The result is false if the caller should try again.
+// followParent removes this location from a region's list of locations if a concurrent change has removed it from the parent's
+// list. The location stays listed while no other can hold the region. The result is false if the caller should try again.
 func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (done bool) {
 	here := d.node.cfg.Location.Name
 	if !l.IsRegion() || !l.Locations[here] {
@@ -75,6 +76,7 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	}
 	for _, r := range d.regionsOf(parent.Tenant, parent.Name) {
 		var err error
+		// Only a complete copy (holdsAll) needs a handover, and only if none has happened yet (departure.sent).
 		if h := n.fabricByID(r.ID); h != nil && h.holdsAll() && !h.departure.sent.Load() && !h.evicted() {
 			err = n.Leave(ctx, r.Tenant, r.Name, true)
 		} else if r.Locations[here] {
@@ -88,16 +90,17 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 }
 
 // checkJoin keeps older versions out of regions and their parents, where they would store regional rows globally.
-func (d *regionDirectory) checkJoin(joined named, r cluster.JoinRequest) error {
-	if r.Feature >= feature.Regions || joined.ref().Region == "" && len(d.List(joined.Tenant, joined.Name)) == 0 {
+func (d *regionDirectory) checkJoin(target named, r cluster.JoinRequest) error {
+	if r.Feature >= feature.Regions || target.ref().Region == "" && len(d.List(target.Tenant, target.Name)) == 0 {
 		return nil
 	}
 	return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s has regions, which the version at location %s does not know: "+
-		"upgrade that location first, then it can join", joined.ref().Fabric, r.Name)}
+		"upgrade that location first, then it can join", target.ref().Fabric, r.Name)}
 }
 
-// preventDowngrade marks the store once it has a fabric with regions, even if this location holds none of those regions.
-// It returns false if the caller should try again.
+// preventDowngrade marks the store once it has a fabric with regions, even if this location holds none of those regions. It is
+// one step of a reconciliation round, and c is that round's snapshot of the local fabrics and the directory. It returns false
+// if the caller should try again.
 func (c comparison) preventDowngrade() (done bool) {
 	n := c.node
 	for _, l := range c.listings {

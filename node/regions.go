@@ -28,13 +28,13 @@ import (
 // Its source is the directory: two collections of the system fabric, which every location holds. One describes the locations. The other
 // has a listing for each fabric, which names the locations that hold it (its members). A region is listed as the fabric PARENT.REGION.
 type regionDirectory struct {
-	node     *Node
-	system   atomic.Pointer[hosted] // the system fabric; a hosted is a fabric that this process has opened
-	version  atomic.Uint64          // grows with each change of the directory's collections
-	cached   atomic.Pointer[regionCatalog]
-	reading  sync.Mutex // held while the catalog is rebuilt
-	handlers sync.Map   // method to regional.Handler
-	creating sync.Map   // the regional.Refs whose creation this location is coordinating
+	node      *Node
+	system    atomic.Pointer[hosted] // the system fabric; a hosted is a fabric that this process has opened
+	version   atomic.Uint64          // grows with each change of the directory's collections
+	cached    atomic.Pointer[regionCatalog]
+	rebuildMu sync.Mutex // held while the catalog is rebuilt
+	handlers  sync.Map   // method to regional.Handler
+	creating  sync.Map   // the regional.Refs whose creation this location is coordinating
 	// absent returns an empty placeholder for a parent that this machine does not have yet. Its Here method reports false: it has no data.
 	absent func() *fabric.Fabric
 }
@@ -65,7 +65,7 @@ func refOf(tenant, name string) regional.Ref {
 	return regional.Ref{Tenant: tenant, Fabric: parent, Region: regionName}
 }
 
-// ref is refOf for the tenant and name under which a local fabric is registered.
+// ref is refOf for n, the identity (id, tenant and name) under which a local fabric is registered.
 func (n named) ref() regional.Ref { return refOf(n.Tenant, n.Name) }
 
 func (n named) isRegionOf(parent named) bool {
@@ -119,8 +119,8 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	if c := d.cached.Load(); d.isCurrent(c) {
 		return c
 	}
-	d.reading.Lock()
-	defer d.reading.Unlock()
+	d.rebuildMu.Lock()
+	defer d.rebuildMu.Unlock()
 	if c := d.cached.Load(); d.isCurrent(c) {
 		return c
 	}
@@ -218,8 +218,8 @@ func (d *regionDirectory) regionsOf(tenant, parent string) (regions []*listedReg
 	return regions
 }
 
-// regionJoinWait is how long requests wait for a new member's copy. After that they fail at once, so that another member can answer.
-const regionJoinWait = 3 * time.Second
+// regionJoinTimeout is how long requests wait for a new member's copy. After that they fail at once, so that another member can answer.
+const regionJoinTimeout = 3 * time.Second
 
 // Open implements regional.Directory.
 func (d *regionDirectory) Open(ctx context.Context, ref regional.Ref) (*fabric.Fabric, error) {
@@ -257,9 +257,9 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		} else if h == nil && attempt == 0 {
 			n.nudge() // wakes the reconciler, which joins the region
 		} else if h != nil && h.registered.Load().Joining {
-			began = min(began, h.parent.since) // all requests share one wait, counted from when the region was opened
+			began = min(began, h.parent.openedAt) // all requests share one wait, counted from when the region was opened
 		}
-		if n.env.Clock.Monotonic() > began+regionJoinWait || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
+		if n.env.Clock.Monotonic() > began+regionJoinTimeout || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
 			return nil, api.Fail(api.RegionUnreachable, "region %q is still being copied to location %s", ref.Region, here)
 		}
 	}

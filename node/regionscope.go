@@ -18,7 +18,7 @@ import (
 // parentLink leads from an open region (see regionDirectory) to its parent fabric, which is opened again whenever it moves between machines.
 type parentLink struct {
 	directory *regionDirectory
-	since     time.Duration          // monotonic, when the region was opened
+	openedAt  time.Duration          // monotonic, when the region was opened
 	region    atomic.Pointer[hosted] // nil until its fabric is open
 	last      atomic.Pointer[hosted] // the parent as last resolved
 	copier    *regionschema.Copier
@@ -30,7 +30,7 @@ func (d *regionDirectory) scope(h *hosted) fabric.Scope {
 	if name == "" {
 		return fabric.Scope{}
 	}
-	h.parent = &parentLink{directory: d, since: d.node.env.Clock.Monotonic()}
+	h.parent = &parentLink{directory: d, openedAt: d.node.env.Clock.Monotonic()}
 	return fabric.Scope{Region: name, Parent: h.parent.fabric}
 }
 
@@ -72,8 +72,8 @@ func (p *parentLink) await(ctx context.Context) error {
 	return nil
 }
 
-// followable reports, on the location's leading machine, whether other machines can read the parent of the listed region.
-func (p *parentLink) followable(l listing.Listing) bool {
+// isReadableByFollowers reports, on the location's leading machine, whether other machines can read the parent of the listed region.
+func (p *parentLink) isReadableByFollowers(l listing.Listing) bool {
 	h := p.hosted()
 	return h != nil && p.directory.hasParent(l) && !h.registered.Load().Joining && !h.copying()
 }

@@ -41,7 +41,7 @@ type Restorer struct {
 	// OnRegion, if set, receives each region of the backup.
 	OnRegion func(RestoredRegion)
 
-	filter   backup.Filter // of the keys of Plan
+	filter   backup.Filter // selects the keys of Plan to restore
 	isolated *fabricName   // the fabric or region of an IsolatedCopy; the filter may have left out parts of the others
 }
 

@@ -65,7 +65,7 @@ func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restore
 
 func (g restoredRegion) rejoins() bool { return !g.reg.Alone && len(g.core.Members().Counted()) > 1 }
 
-func (g restoredRegion) erased() ([]string, error) {
+func (g restoredRegion) erasedSubjects() ([]string, error) {
 	v := g.core.NewView(env.RealClock().WallMs())
 	e, err := fabric.Erasure{}.WithErased(v)
 	return e.Subjects, errors.Join(err, v.Close())
@@ -131,7 +131,7 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	regions, err := regionsIn(db, isWanted)
 	later := map[string][]string{}
 	for i := 0; err == nil && i < len(regions); i++ {
-		later[regions[i].reg.ID], err = regions[i].erased()
+		later[regions[i].reg.ID], err = regions[i].erasedSubjects()
 	}
 	return later, err
 }
@@ -148,7 +148,7 @@ func (p fabricPrefixes) filter(first, last []byte) bool {
 // erase erases the listed subjects and those whose erasure was under way, and returns how many those are. For a temporary copy
 // it does not purge the files, and skips subjects that had moved and were purged, whose records still hold their new names.
 func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool) (int, error) {
-	hashes, err := g.erased()
+	hashes, err := g.erasedSubjects()
 	hashes = append(hashes, listed...)
 	slices.Sort(hashes)
 	state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
@@ -204,7 +204,7 @@ func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	if err := (subject.Restored{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
 		return err
 	}
-	const passes = 20 // a pass ends early if background maintenance has committed since SetStable
+	const maxPasses = 20 // a pass ends early if background maintenance has committed since SetStable
 	for attempt := 1; ; attempt++ {
 		if err := removeAuxiliaryData(ctx, f, e); err != nil {
 			return err
@@ -214,7 +214,7 @@ func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 		if err := pass.Run(ctx, f); err != nil || len(pass.Done) == len(e.Subjects) {
 			return err
 		}
-		if attempt == passes {
+		if attempt == maxPasses {
 			return fmt.Errorf("the purge still waits for %s", pass.WaitsFor)
 		}
 		if err := env.Sleep(ctx, env.RealClock(), time.Duration(attempt)*10*time.Millisecond); err != nil {

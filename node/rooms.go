@@ -12,7 +12,7 @@ const (
 	maxQueuedControlBytes = 1 << 20 // room frames are refused above this backlog, which leaves the rest of the queue to replication
 )
 
-// roomsOf finds the rooms of a fabric.
+// roomsOf returns a function that finds the presence rooms of a fabric.
 func roomsOf(n *Node) func(tenant, name string) (*presence.Rooms, error) {
 	return func(tenant, name string) (*presence.Rooms, error) {
 		h, err := n.find(tenant, name)

@@ -12,7 +12,7 @@ func TestRoomWanted(t *testing.T) {
 		{16 * mib, 4 * mib, 24 * mib, 30 * mib}, // merging tables took more than there was
 		{16 * mib, 4 * mib, 30 * mib, 37*mib + mib/2},
 	} {
-		if got := roomWanted(c.reserve, c.needed, c.had); got != c.want {
+		if got := requiredFreeBytes(c.reserve, c.needed, c.had); got != c.want {
 			t.Errorf("reserve %d, needed %d, free %d: %d, want %d", c.reserve, c.needed, c.had, got, c.want)
 		}
 	}

@@ -47,6 +47,7 @@ func (h *hosted) describeLocalData() (string, error) {
 		strings.Join(descriptions, "; ")), nil
 }
 
+// counted formats a number with its noun, as in "1 write" or "2 writes".
 func counted(n int64, what string) string {
 	if n != 1 {
 		what += "s"
@@ -88,11 +89,11 @@ func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 		return fmt.Errorf("salvage: %w", err)
 	}
 	name := fmt.Sprintf("%s%d.jsonl", salvageFilePrefix(h.reg.ID), n.env.Clock.WallMs())
-	s := salvage{fs: n.db.Files(), name: n.shared.fs.PathJoin(n.cfg.Data, name)}
-	if err := s.take(h, after); err != nil {
+	s := salvageWriter{fs: n.db.Files(), name: n.shared.fs.PathJoin(n.cfg.Data, name)}
+	if err := s.write(h, after); err != nil {
 		return fmt.Errorf("salvage: %w", err)
 	}
-	h.keepUnsent(after)
+	h.saveUnsent(after)
 	h.salvaged = true
 	if s.count > 0 {
 		n.log.Warn("entries that others may not have were salvaged", "fabric", h.reg.ID, "entries", s.count, "file", s.name)
@@ -117,9 +118,9 @@ type salvagedChange struct {
 	Number     int64           `json:"number,omitempty"`
 }
 
-// salvage writes a salvage file: JSON lines with stamps. It creates no file if there is
+// salvageWriter writes a salvage file: JSON lines with stamps. It creates no file if there is
 // nothing to save.
-type salvage struct {
+type salvageWriter struct {
 	fs    disk.FS
 	name  string
 	file  disk.File
@@ -127,7 +128,8 @@ type salvage struct {
 	count int
 }
 
-func (s *salvage) take(h *hosted, after clock.Time) error {
+// write saves this location's log entries later than after, and the local collections. The file gets its final name once it is durable.
+func (s *salvageWriter) write(h *hosted, after clock.Time) error {
 	var err error
 	if !h.departure.sent.Load() {
 		err = h.fabric.OwnLog(after, func(stamp clock.Stamp, changes []codec.Change) error {
@@ -138,7 +140,7 @@ func (s *salvage) take(h *hosted, after clock.Time) error {
 		})
 	}
 	if err == nil {
-		err = s.local(h.fabric.View())
+		err = s.addLocalDocuments(h.fabric.View())
 	}
 	if s.file == nil {
 		return err
@@ -158,8 +160,8 @@ func (s *salvage) take(h *hosted, after clock.Time) error {
 	return disk.SyncDir(s.fs, s.fs.PathDir(s.name))
 }
 
-// local adds the documents of local collections.
-func (s *salvage) local(v *fabric.View) (err error) {
+// addLocalDocuments adds the documents of local collections.
+func (s *salvageWriter) addLocalDocuments(v *fabric.View) (err error) {
 	defer func() { err = errors.Join(err, v.Close()) }()
 	for _, c := range v.Collections() {
 		if !c.Local || c.System || c.Derived {
@@ -177,7 +179,7 @@ func (s *salvage) local(v *fabric.View) (err error) {
 	return nil
 }
 
-func (s *salvage) add(stamp clock.Stamp, changes []salvagedChange) error {
+func (s *salvageWriter) add(stamp clock.Stamp, changes []salvagedChange) error {
 	line, err := json.Marshal(salvagedEntry{Stamp: stamp.String(), Changes: changes})
 	if err != nil {
 		return err

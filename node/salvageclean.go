@@ -43,7 +43,7 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 		case strings.HasSuffix(name, cleaningSuffix):
 			err = fs.Remove(path)
 		default:
-			err = salvageCleaner{fs, fabric.Erasure{Subjects: r.Subjects}.In(r.Region), strings.HasSuffix(name, ".jsonl")}.file(path)
+			err = salvageCleaner{fs, fabric.Erasure{Subjects: r.Subjects}.SubjectSet(r.Region), strings.HasSuffix(name, ".jsonl")}.cleanFile(path)
 		}
 		if err != nil {
 			return fmt.Errorf("clean %s: %w", name, err)
@@ -56,11 +56,11 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 type salvageCleaner struct {
 	fs       disk.FS
 	subjects *fabric.SubjectSet
-	finished bool // false if salvage may still be writing the file. A file in progress has no purged subject's data, and must not be replaced
+	finished bool // false if a salvageWriter may still be writing the file. A file in progress has no purged subject's data, and must not be replaced
 }
 
-func (c salvageCleaner) file(path string) error {
-	if changed, err := c.copy(path, io.Discard); err != nil || !changed {
+func (c salvageCleaner) cleanFile(path string) error {
+	if changed, err := c.copyCleaned(path, io.Discard); err != nil || !changed {
 		return err
 	}
 	next, err := c.fs.Create(path+cleaningSuffix, "selvedge-salvage")
@@ -68,14 +68,14 @@ func (c salvageCleaner) file(path string) error {
 		return err
 	}
 	out := bufio.NewWriter(next)
-	_, err = c.copy(path, out)
+	_, err = c.copyCleaned(path, out)
 	if err = errors.Join(err, out.Flush(), next.Sync(), next.Close()); err != nil {
 		return err
 	}
 	return c.fs.Rename(path+cleaningSuffix, path)
 }
 
-func (c salvageCleaner) copy(path string, out io.Writer) (changed bool, err error) {
+func (c salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, err error) {
 	f, err := c.fs.Open(path)
 	if err != nil {
 		return false, err
@@ -89,7 +89,7 @@ func (c salvageCleaner) copy(path string, out io.Writer) (changed bool, err erro
 		if len(line) == 0 {
 			return changed, nil
 		}
-		kept, err := c.line(line)
+		kept, err := c.cleanLine(line)
 		if changed = changed || !slices.Equal(kept, line); err == nil {
 			_, err = out.Write(kept)
 		}
@@ -99,8 +99,8 @@ func (c salvageCleaner) copy(path string, out io.Writer) (changed bool, err erro
 	}
 }
 
-// line returns what stays of a line.
-func (c salvageCleaner) line(line []byte) ([]byte, error) {
+// cleanLine returns the line without the subjects' data, or nil if nothing remains.
+func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 	var entry salvagedEntry
 	if json.Unmarshal(line, &entry) != nil { // a crash has cut it off
 		if c.subjects.NamedIn(line) != "" {
@@ -112,7 +112,7 @@ func (c salvageCleaner) line(line []byte) ([]byte, error) {
 	entry.Changes = nil
 	for _, ch := range all {
 		size := len(ch.Value)
-		keep, err := c.change(&ch)
+		keep, err := c.cleanChange(&ch)
 		if err != nil {
 			return nil, err
 		}
@@ -130,15 +130,15 @@ func (c salvageCleaner) line(line []byte) ([]byte, error) {
 	return append(line, '\n'), err
 }
 
-// change removes the subjects' messages and time-series points from a change, and reports whether the rest stays.
-func (c salvageCleaner) change(ch *salvagedChange) (keep bool, err error) {
+// cleanChange removes the subjects' messages and time-series points from a change, and reports whether the rest stays.
+func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	var items []json.RawMessage
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
 		isReply := c.finished && ch.Collection == reserved.FunctionReplies
 		return !isReply && c.subjects.OfCopy(ch.Key, ch.Value) == "", nil
 	}
 	if len(items) == 1 && items[0][0] == '"' {
-		return c.undeclaredPoints(ch, items[0])
+		return c.cleanUndeclaredPoints(ch, items[0])
 	}
 	all := len(items)
 	items = slices.DeleteFunc(items, func(item json.RawMessage) bool {
@@ -154,8 +154,8 @@ func (c salvageCleaner) change(ch *salvagedChange) (keep bool, err error) {
 	return len(items) > 0, err
 }
 
-// undeclaredPoints does the work of change for the points of a dropped time series, which the file has as one batch in hexadecimal.
-func (c salvageCleaner) undeclaredPoints(ch *salvagedChange, quoted []byte) (keep bool, err error) {
+// cleanUndeclaredPoints is cleanChange for the points of a dropped time series, which the file has as one batch in hexadecimal.
+func (c salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte) (keep bool, err error) {
 	batch, err := hex.DecodeString(strings.Trim(string(quoted), `"`))
 	if err != nil {
 		return false, err

@@ -49,7 +49,7 @@ func TestSignInPage(t *testing.T) {
 func TestLocationStartsWithoutProvider(t *testing.T) {
 	t.Parallel()
 	at, port := providertest.New(t), testport.Take(t, 2)
-	at.Fail(true)
+	at.SetDown(true)
 	c := node.DefaultConfig()
 	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), key, true, "a-key-for-all-of-them"
 	c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
@@ -70,7 +70,7 @@ func TestLocationStartsWithoutProvider(t *testing.T) {
 	if code, _, text := page(t, begin, ""); code != 503 || !strings.Contains(text, "provider-unreachable") {
 		t.Errorf("without the provider: %d %s", code, text)
 	}
-	at.Fail(false)
+	at.SetDown(false)
 	eventually(t, "people are sent to the provider", func() bool {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, begin, nil)
 		if err != nil {

@@ -10,18 +10,18 @@ import (
 // dominates the start of hundreds of them.
 type startBarrier struct {
 	mu         sync.Mutex
-	left       int           // locations that are not members yet
-	allArrived chan struct{} // closed when left reaches zero
+	remaining  int           // locations that are not members yet
+	allArrived chan struct{} // closed when remaining reaches zero
 }
 
 func newStartBarrier(locations int) *startBarrier {
-	return &startBarrier{left: locations, allArrived: make(chan struct{})}
+	return &startBarrier{remaining: locations, allArrived: make(chan struct{})}
 }
 
 // arrive waits for the other locations. Each location calls it once, after it has become a member.
 func (m *startBarrier) arrive(ctx context.Context) error {
 	m.mu.Lock()
-	if m.left--; m.left == 0 {
+	if m.remaining--; m.remaining == 0 {
 		close(m.allArrived)
 	}
 	m.mu.Unlock()

@@ -67,7 +67,7 @@ func (s *store) Close() error { return s.writer.Close() }
 // openOwnStore opens the store of a location that has one machine.
 func openOwnStore(n *Node) (*store, error) {
 	folder := &handoffFolder{n.shared.fs, n.cfg.Data}
-	closed := folder.fingerprint()
+	fingerprintBeforeOpen := folder.fingerprint()
 	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
 		Records: n.shared.records, OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
 	if errors.Is(err, kv.ErrLocked) {
@@ -81,5 +81,5 @@ func openOwnStore(n *Node) (*store, error) {
 		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
 			"to go on without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
 	}
-	return &store{DB: db, writer: db, handoff: folder.take(closed), folder: folder, purging: make(chan struct{}, 1)}, nil
+	return &store{DB: db, writer: db, handoff: folder.take(fingerprintBeforeOpen), folder: folder, purging: make(chan struct{}, 1)}, nil
 }

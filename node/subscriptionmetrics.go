@@ -18,7 +18,7 @@ const maxBacklogSeries = 1000
 // collectSubscriptions does not use api.Streams.Subscriptions, which also reads the MQTT sessions,
 // and the state of the mesh for each global subscription (one that all locations share).
 func (s fabricScrape) collectSubscriptions() (err error) {
-	if !s.call.Rights.Operation("listStreams") || !s.call.Rights.Operation("listSubscriptions") {
+	if !s.call.Rights.AllowsOperation("listStreams") || !s.call.Rights.AllowsOperation("listSubscriptions") {
 		return nil
 	}
 	b := backlogScrape{fabricScrape: s, view: s.call.Fabric.View()}

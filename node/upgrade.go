@@ -25,7 +25,7 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 	}
 	for _, h := range n.all() {
 		title, tenant := h.titled()
-		moves, err := h.fabric.MoveCollections(ctx, hasTakenName)
+		moves, err := h.fabric.MoveCollections(ctx, collidesWithSystemName)
 		if fabric.CodeOf(err) == fabric.ReadOnly && n.guard.trust() == "" {
 			// The copy here is being replaced or removed, so another member has to rename them.
 			n.log.Warn("collections with names of the system stay until another location of the fabric is upgraded", "fabric", h.reg.ID, "error", err)
@@ -42,9 +42,9 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 	return n.db.FinishUpgrade()
 }
 
-// hasTakenName reports whether a user made a collection under a name that the system has taken. The name alone does not decide: a
+// collidesWithSystemName reports whether a user made a collection under a name that the system has taken. The name alone does not decide: a
 // store of format 1 also holds the system collections that upgraded locations have sent to it.
-func hasTakenName(v *fabric.View, c *fabric.Collection) (bool, error) {
+func collidesWithSystemName(v *fabric.View, c *fabric.Collection) (bool, error) {
 	switch c.Name {
 	case "_owners", "_slices", "_pipelinestates": // the system makes them locally, or only after all members are upgraded
 		return true, nil

@@ -11,19 +11,19 @@ import (
 	"github.com/selvedge-db/selvedge/node/figures"
 )
 
-// usageKeys is the store's key prefix for tenants' usage. The tenant's name and a zero byte follow it.
-const usageKeys = "nu"
+// usagePrefix is the store's key prefix for tenants' usage. The tenant's name and a zero byte follow it.
+const usagePrefix = "nu"
 
-// tenantFigures defines each usage metric of a tenant as a function of its current and previous counters.
-var tenantFigures = []struct {
+// tenantMetrics defines each usage metric of a tenant as a function of its current and previous counters.
+var tenantMetrics = []struct {
 	figures.Figure
 	compute func(now, before *api.UsageCounters) float64
 }{
-	{figures.Figure{Name: "calls", Sum: true}, requests(operation.Calls)},
-	{figures.Figure{Name: "reads", Sum: true}, requests(operation.Reads)},
-	{figures.Figure{Name: "writes", Sum: true}, requests(operation.Writes)},
-	{figures.Figure{Name: "queries", Sum: true}, requests(operation.Queries)},
-	{figures.Figure{Name: "streams", Sum: true}, requests(operation.Streams)},
+	{figures.Figure{Name: "calls", Sum: true}, requestCount(operation.Calls)},
+	{figures.Figure{Name: "reads", Sum: true}, requestCount(operation.Reads)},
+	{figures.Figure{Name: "writes", Sum: true}, requestCount(operation.Writes)},
+	{figures.Figure{Name: "queries", Sum: true}, requestCount(operation.Queries)},
+	{figures.Figure{Name: "streams", Sum: true}, requestCount(operation.Streams)},
 	{figures.Figure{Name: "processorMs", Sum: true}, func(now, before *api.UsageCounters) float64 { return ms(now.Processor - before.Processor) }},
 	{figures.Figure{Name: "bytesIn", Sum: true}, func(now, before *api.UsageCounters) float64 { return float64(now.In - before.In) }},
 	{figures.Figure{Name: "bytesOut", Sum: true}, func(now, before *api.UsageCounters) float64 { return float64(now.Out - before.Out) }},
@@ -31,7 +31,7 @@ var tenantFigures = []struct {
 	{figures.Figure{Name: "storedBytes", Max: true}, func(now, _ *api.UsageCounters) float64 { return float64(now.Stored) }},
 }
 
-func requests(class operation.Class) func(now, before *api.UsageCounters) float64 {
+func requestCount(class operation.Class) func(now, before *api.UsageCounters) float64 {
 	return func(now, before *api.UsageCounters) float64 {
 		return float64(now.Requests[class] - before.Requests[class])
 	}
@@ -39,26 +39,26 @@ func requests(class operation.Class) func(now, before *api.UsageCounters) float6
 
 // usage records the resource usage of tenants.
 type usage struct {
-	node   *Node
-	mu     sync.Mutex
-	before map[string]api.UsageCounters // by tenant, the counters at the last call of take; guarded by mu
+	node     *Node
+	mu       sync.Mutex
+	previous map[string]api.UsageCounters // by tenant, the counters at the last call of take; guarded by mu
 }
 
 func usageFigures() (list []figures.Figure) {
-	for i := range tenantFigures {
-		list = append(list, tenantFigures[i].Figure)
+	for i := range tenantMetrics {
+		list = append(list, tenantMetrics[i].Figure)
 	}
 	return list
 }
 
-func usageKey(tenant string) []byte { return []byte(usageKeys + tenant + "\x00") }
+func usageKey(tenant string) []byte { return []byte(usagePrefix + tenant + "\x00") }
 
 // take records the usage since the last call.
 func (u *usage) take() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	now, old, list := u.node.env.Clock.WallMs(), u.before, usageFigures()
-	u.before = map[string]api.UsageCounters{}
+	now, old, list := u.node.env.Clock.WallMs(), u.previous, usageFigures()
+	u.previous = map[string]api.UsageCounters{}
 	service := u.node.web.service
 	tenants, _ := service.Accounting()
 	service.EachTenant(func(name string, counters api.UsageCounters) {
@@ -66,16 +66,16 @@ func (u *usage) take() {
 		if counters.Processor < before.Processor || counters.Out < before.Out {
 			before = api.UsageCounters{} // the tenant's counters were reset
 		}
-		u.before[name] = counters
+		u.previous[name] = counters
 		if !known {
-			tenants.SentBefore(name, u.sentToday(name, now))
+			tenants.RestoreEgress(name, u.sentToday(name, now))
 		}
 		if counters == before {
 			return
 		}
-		values := make([]float64, len(tenantFigures))
-		for i := range tenantFigures {
-			values[i] = tenantFigures[i].compute(&counters, &before)
+		values := make([]float64, len(tenantMetrics))
+		for i := range tenantMetrics {
+			values[i] = tenantMetrics[i].compute(&counters, &before)
 		}
 		if err := figures.Append(u.node.db, usageKey(name), list, now, values); err != nil {
 			u.node.log.Debug("the usage of a tenant is not kept", "tenant", name, "error", err)
@@ -90,7 +90,7 @@ func (u *usage) forget(n *Node, tenant string) {
 	defer u.mu.Unlock()
 	tenants, _ := n.web.service.Accounting()
 	tenants.Drop(tenant)
-	delete(u.before, tenant)
+	delete(u.previous, tenant)
 	if err := figures.Remove(n.db, usageKey(tenant)); err != nil {
 		n.log.Warn("the usage of a removed tenant stays", "tenant", tenant, "error", err)
 	}
@@ -124,7 +124,7 @@ func (u *usage) read(tenant, span string) (api.History, error) {
 		}
 		out := api.History{StepMs: s.Step().Milliseconds()}
 		out.At, out.Columns = recorder.Read(s, u.node.env.Clock.WallMs())
-		for i, f := range tenantFigures {
+		for i, f := range tenantMetrics {
 			out.Names = append(out.Names, f.Name)
 			for k, v := range out.Columns[i] {
 				if f.Sum && math.IsNaN(v) {

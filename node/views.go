@@ -14,12 +14,12 @@ import (
 
 // upkeepEngine creates the query engine that computes the rows of materialized queries.
 func upkeepEngine(n *Node) *query.Engine {
-	return query.New(query.Config{Clock: n.env.Clock, Random: n.env.Rand, Limits: query.Limits{Memory: min(n.cfg.Limits.Query.Memory, upkeepMemory),
+	return query.New(query.Config{Clock: n.env.Clock, Random: n.env.Rand, Limits: query.Limits{Memory: min(n.cfg.Limits.Query.Memory, maxViewStepBytes),
 		Workers: 1, SlowAfter: math.MaxInt64}})
 }
 
-// upkeepConfig configures the maintenance of a fabric's materialized queries. Turn makes that work use the tenant's share of the processor.
-func upkeepConfig(h *hosted) matview.Config {
+// matviewConfig configures the maintenance of a fabric's materialized queries. Turn makes that work use the tenant's share of the processor.
+func matviewConfig(h *hosted) matview.Config {
 	n := h.node
 	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
 		CheckGrowth: n.web.growthCheck(h.reg.Tenant),
@@ -33,8 +33,8 @@ func (w *web) growthCheck(tenant string) func() error {
 	return func() error { return w.service.CheckGrowth(tenant) }
 }
 
-// upkeepMemory limits the memory of one step that updates a materialized query, in bytes.
-const upkeepMemory = 128 << 20
+// maxViewStepBytes limits the memory of one step that updates a materialized query, in bytes.
+const maxViewStepBytes = 128 << 20
 
 // viewsOf returns a function that finds the materialized queries (views) of a fabric.
 func viewsOf(n *Node) func(tenant, name string) (*matview.Views, error) {

@@ -25,8 +25,8 @@ type release struct {
 	time    time.Time // of the commit, or SOURCE_DATE_EPOCH
 }
 
-// output runs a program in the folder of the repository.
-func output(ctx context.Context, environment []string, name string, args ...string) (string, error) {
+// commandOutput runs a program in the folder of the repository, and returns its trimmed standard output.
+func commandOutput(ctx context.Context, environment []string, name string, args ...string) (string, error) {
 	c := exec.CommandContext(ctx, name, args...)
 	c.Dir, c.Env = root, append(os.Environ(), environment...)
 	text, err := c.Output()
@@ -46,23 +46,23 @@ func (t target) environment() []string {
 
 // build compiles the program with profile-guided optimisation, which `make` omits because it is slow, and returns its file.
 func build(ctx context.Context, t target, work string) (string, error) {
-	commit, err := output(ctx, nil, "git", "describe", "--tags", "--always", "--dirty")
+	commit, err := commandOutput(ctx, nil, "git", "describe", "--tags", "--always", "--dirty")
 	if err != nil {
 		return "", err
 	}
 	file := filepath.Join(work, "selvedge-"+t.os+"-"+t.arch)
 	fmt.Printf("building for %s/%s\n", t.os, t.arch)
-	_, err = output(ctx, t.environment(), "go", "build", "-trimpath", "-pgo", "cmd/selvedge/release.pgo", "-ldflags", "-s -w -X main.version="+commit, "-o", file, "./cmd/selvedge")
+	_, err = commandOutput(ctx, t.environment(), "go", "build", "-trimpath", "-pgo", "cmd/selvedge/release.pgo", "-ldflags", "-s -w -X main.version="+commit, "-o", file, "./cmd/selvedge")
 	return file, err
 }
 
-// describe asks a program for its version and git for the commit.
-func describe(ctx context.Context, binary string) (release, error) {
+// describeRelease asks a program for its version and git for the commit.
+func describeRelease(ctx context.Context, binary string) (release, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return release{}, err
 	}
-	text, err := output(ctx, nil, binary, "version", "--output", "json")
+	text, err := commandOutput(ctx, nil, binary, "version", "--output", "json")
 	if err != nil {
 		return release{}, err
 	}
@@ -73,12 +73,12 @@ func describe(ctx context.Context, binary string) (release, error) {
 	if reported.Commit == "" {
 		return release{}, fmt.Errorf("%s does not know its commit: build it with make, in a git checkout", binary)
 	}
-	line, err := output(ctx, nil, "git", "log", "-1", "--format=%H %ct", strings.TrimSuffix(reported.Commit, "-dirty"))
+	line, err := commandOutput(ctx, nil, "git", "log", "-1", "--format=%H %ct", strings.TrimSuffix(reported.Commit, "-dirty"))
 	if err != nil {
 		return release{}, err
 	}
 	commit, commitTime, _ := strings.Cut(line, " ")
-	tags, err := output(ctx, nil, "git", "tag", "--points-at", commit)
+	tags, err := commandOutput(ctx, nil, "git", "tag", "--points-at", commit)
 	if err != nil {
 		return release{}, err
 	}
@@ -120,12 +120,12 @@ func stage(ctx context.Context, t target, program, host, tree string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := output(ctx, nil, host, "man", filepath.Join(tree, "share", "man", "man1")); err != nil {
+	if _, err := commandOutput(ctx, nil, host, "man", filepath.Join(tree, "share", "man", "man1")); err != nil {
 		return err
 	}
 	for shell, file := range map[string]string{"bash": "bash-completion/completions/selvedge", "zsh": "zsh/site-functions/_selvedge",
 		"fish": "fish/vendor_completions.d/selvedge.fish"} {
-		text, err := output(ctx, nil, host, "completion", shell)
+		text, err := commandOutput(ctx, nil, host, "completion", shell)
 		if err != nil {
 			return err
 		}

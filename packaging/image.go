@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// nobody is the user in the image. Kubernetes needs a numeric id to verify that it is not root.
-	nobody = 65532
-	data   = "/var/lib/selvedge"
+	// imageUID is the user in the image. Kubernetes needs a numeric id to verify that it is not root.
+	imageUID        = 65532
+	imageDataFolder = "/var/lib/selvedge"
 )
 
 // object is a JSON object of the OCI image specification.
@@ -39,7 +39,7 @@ func newImageConfig(r release) imageConfig {
 	return imageConfig{
 		User: "65532:65532", Env: []string{"PATH=/usr/bin"}, WorkingDir: "/",
 		Entrypoint: []string{"/usr/bin/selvedge"}, Cmd: []string{"serve", "--config", "/etc/selvedge/selvedge.yaml"},
-		ExposedPorts: map[string]struct{}{"8400/tcp": {}, "8500/tcp": {}}, Volumes: map[string]struct{}{data: {}},
+		ExposedPorts: map[string]struct{}{"8400/tcp": {}, "8500/tcp": {}}, Volumes: map[string]struct{}{imageDataFolder: {}},
 		Labels: map[string]string{
 			"org.opencontainers.image.title": "selvedge", "org.opencontainers.image.licenses": "Apache-2.0",
 			"org.opencontainers.image.version": r.version, "org.opencontainers.image.revision": r.commit,
@@ -153,7 +153,7 @@ func imageFiles(r release, tree string) ([]byte, error) {
 		err = errors.Join(err, file(path.Join(licences, name), filepath.Join(tree, "share", "doc", "selvedge", name), 0o644))
 	}
 	err = errors.Join(err,
-		folder("tmp", 0o1777, 0), folder(data[1:], 0o700, nobody),
+		folder("tmp", 0o1777, 0), folder(imageDataFolder[1:], 0o700, imageUID),
 		content(certificatesFile, rootCertificates(), 0o644), content(path.Join(licences, "CA-CERTIFICATES"), []byte(certificatesNotice), 0o644),
 		file("etc/passwd", filepath.Join("image", "passwd"), 0o644),
 		file("etc/selvedge/selvedge.yaml", filepath.Join("image", "selvedge.yaml"), 0o644),

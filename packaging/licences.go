@@ -15,12 +15,12 @@ func writeLicences(ctx context.Context, t target, folder string) error {
 	if err := copyFile(filepath.Join(root, "LICENSE"), filepath.Join(folder, "LICENSE"), 0o644); err != nil {
 		return err
 	}
-	list, err := output(ctx, t.environment(), "go", "list", "-deps", "-f",
+	list, err := commandOutput(ctx, t.environment(), "go", "list", "-deps", "-f",
 		"{{if .Module}}{{if not .Module.Main}}{{.Module.Path}} {{.Module.Version}}\t{{.Module.Dir}}\t{{.Dir}}{{end}}{{end}}", "./cmd/selvedge")
 	if err != nil {
 		return err
 	}
-	goroot, err := output(ctx, nil, "go", "env", "GOROOT")
+	goroot, err := commandOutput(ctx, nil, "go", "env", "GOROOT")
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func writeLicences(ctx context.Context, t target, folder string) error {
 	return writeFile(filepath.Join(folder, "THIRD-PARTY-LICENSES"), text.String())
 }
 
-var licence = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)([-.].*)?$`)
+var licenceFileName = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)([-.].*)?$`)
 
 func addLicences(text *strings.Builder, name, dir string) error {
 	files, err := os.ReadDir(dir)
@@ -63,7 +63,7 @@ func addLicences(text *strings.Builder, name, dir string) error {
 		return err
 	}
 	for _, f := range files {
-		if f.IsDir() || !licence.MatchString(f.Name()) || filepath.Ext(f.Name()) == ".go" {
+		if f.IsDir() || !licenceFileName.MatchString(f.Name()) || filepath.Ext(f.Name()) == ".go" {
 			continue
 		}
 		content, err := os.ReadFile(filepath.Join(dir, f.Name()))

@@ -10,7 +10,7 @@ import (
 
 // writePackages makes the packages that nfpm.yaml describes. The version of nfpm is pinned in tools/go.mod.
 func writePackages(ctx context.Context, t target, r release, tree, out string, formats ...string) error {
-	nfpm, err := output(ctx, nil, "go", "tool", "-C", "packaging/tools", "-n", "nfpm")
+	nfpm, err := commandOutput(ctx, nil, "go", "tool", "-C", "packaging/tools", "-n", "nfpm")
 	if err != nil {
 		return err
 	}

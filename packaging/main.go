@@ -55,7 +55,7 @@ func run(ctx context.Context, out, platforms, binary string, debOnly bool) error
 			return err
 		}
 	}
-	r, err := describe(ctx, binary)
+	r, err := describeRelease(ctx, binary)
 	if err != nil {
 		return err
 	}

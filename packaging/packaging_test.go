@@ -97,7 +97,7 @@ func TestImageAsDockerfile(t *testing.T) {
 	c := newImageConfig(release{})
 	quoted := func(words []string) string { return `["` + strings.Join(words, `", "`) + `"]` }
 	for _, line := range []string{"USER " + c.User, "ENTRYPOINT " + quoted(c.Entrypoint), "CMD " + quoted(c.Cmd),
-		"ENV " + c.Env[0], "VOLUME " + data, "EXPOSE 8400 8500"} {
+		"ENV " + c.Env[0], "VOLUME " + imageDataFolder, "EXPOSE 8400 8500"} {
 		if !strings.Contains(string(text), "\n"+line+"\n") {
 			t.Errorf("the Dockerfile has no line %q", line)
 		}

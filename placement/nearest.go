@@ -7,25 +7,25 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cover"
 )
 
-// nearest tracks the two nearest chosen cities for each point of users.
-type nearest struct {
+// nearestIndex tracks the two nearest chosen cities for each point of users.
+type nearestIndex struct {
 	*world
 	chosen                        []int   // indexes of cities
 	first, second                 []int32 // by point: indexes into chosen, or -1
 	firstDistance, secondDistance []float64
 }
 
-func newNearest(w *world, chosen []int) *nearest {
-	n := &nearest{world: w, chosen: chosen, first: make([]int32, len(w.points)), second: make([]int32, len(w.points)),
+func newNearestIndex(w *world, chosen []int) *nearestIndex {
+	n := &nearestIndex{world: w, chosen: chosen, first: make([]int32, len(w.points)), second: make([]int32, len(w.points)),
 		firstDistance: make([]float64, len(w.points)), secondDistance: make([]float64, len(w.points))}
 	for point := range w.points {
-		n.find(point)
+		n.recompute(point)
 	}
 	return n
 }
 
-// find recomputes a point from all chosen cities.
-func (n *nearest) find(point int) {
+// recompute recomputes a point from all chosen cities.
+func (n *nearestIndex) recompute(point int) {
 	n.first[point], n.second[point] = -1, -1
 	n.firstDistance[point], n.secondDistance[point] = math.Inf(1), math.Inf(1)
 	for at := range n.chosen {
@@ -34,7 +34,7 @@ func (n *nearest) find(point int) {
 }
 
 // consider updates a point for one newly chosen city.
-func (n *nearest) consider(point, at int) {
+func (n *nearestIndex) consider(point, at int) {
 	switch distance := math.Sqrt(squaredDistance(&n.cities[n.chosen[at]], &n.points[point])); {
 	case distance < n.firstDistance[point]:
 		n.second[point], n.secondDistance[point] = n.first[point], n.firstDistance[point]
@@ -44,23 +44,23 @@ func (n *nearest) consider(point, at int) {
 	}
 }
 
-// replaced updates all points after the city at an index of chosen has changed.
-func (n *nearest) replaced(at int) {
+// updateAfterReplace updates all points after the city at an index of chosen has changed.
+func (n *nearestIndex) updateAfterReplace(at int) {
 	for point := range n.points {
 		if n.first[point] == int32(at) || n.second[point] == int32(at) {
-			n.find(point)
+			n.recompute(point)
 		} else {
 			n.consider(point, at)
 		}
 	}
 }
 
-// maxRounds bounds approach. Most locations stop moving after one round.
+// maxRounds bounds moveCloser. Most locations stop moving after one round.
 const maxRounds = 3
 
-// approach moves locations nearer to their users and keeps every served user within the latency limit.
+// moveCloser moves locations nearer to their users and keeps every served user within the latency limit.
 // Package cover ignores distance among cities that serve the same users.
-func (n *nearest) approach(choice *cover.Choice, step func(int, float64) error) error {
+func (n *nearestIndex) moveCloser(choice *cover.Choice, step func(int, float64) error) error {
 	for range maxRounds {
 		moved := false
 		for at := len(choice.Keep); at < len(choice.Chosen); at++ {
@@ -70,7 +70,7 @@ func (n *nearest) approach(choice *cover.Choice, step func(int, float64) error) 
 			if city := n.betterCity(choice, at); city >= 0 {
 				choice.Replace(at, city)
 				n.chosen = choice.Chosen
-				n.replaced(at)
+				n.updateAfterReplace(at)
 				moved = true
 			}
 		}
@@ -84,7 +84,7 @@ func (n *nearest) approach(choice *cover.Choice, step func(int, float64) error) 
 // betterCity returns the city that minimises the total distance while serving all users that
 // depend on the location at an index of chosen. It returns -1 if that location is already
 // the best.
-func (n *nearest) betterCity(choice *cover.Choice, at int) int {
+func (n *nearestIndex) betterCity(choice *cover.Choice, at int) int {
 	sole := choice.Sole(choice.Chosen[at])
 	others := make([]float64, len(n.points)) // distance to the nearest other location
 	currentSum := 0.0
@@ -98,7 +98,7 @@ func (n *nearest) betterCity(choice *cover.Choice, at int) int {
 	best := -1
 	bestSum := currentSum * (1 - 1e-9) // a rounding error must not move a location
 	for city := range n.cities {
-		if !choice.Sets[city].Holds(sole) {
+		if !choice.Sets[city].ContainsAll(sole) {
 			continue
 		}
 		sum := 0.0
@@ -118,9 +118,9 @@ func (n *nearest) betterCity(choice *cover.Choice, at int) int {
 	return best
 }
 
-// nearestLike returns, among the cities that would add the same users as city, the one
+// nearestEquivalent returns, among the cities that would add the same users as city, the one
 // nearest to them.
-func (w *world) nearestLike(choice *cover.Choice, city int) (best int) {
+func (w *world) nearestEquivalent(choice *cover.Choice, city int) (best int) {
 	var gained []int
 	for point := range w.points {
 		if choice.Sets[city].Has(point) && !slices.ContainsFunc(choice.Chosen, func(c int) bool { return choice.Sets[c].Has(point) }) {

@@ -88,11 +88,11 @@ func Make(r Request, step Step) (*Plan, error) {
 		return nil, err
 	}
 	for {
-		nearestCities := newNearest(w, choice.Chosen)
-		if err := nearestCities.approach(choice, report); err != nil {
+		nearestCities := newNearestIndex(w, choice.Chosen)
+		if err := nearestCities.moveCloser(choice, report); err != nil {
 			return nil, err
 		}
-		if !choice.DropIdle() { // a moved location may have made another redundant
+		if !choice.DropRedundant() { // a moved location may have made another redundant
 			return w.plan(r, choice, nearestCities), nil
 		}
 	}
@@ -124,7 +124,7 @@ func (r Request) check() error {
 }
 
 // plan converts a choice to a Plan.
-func (w *world) plan(r Request, choice *cover.Choice, nearestCities *nearest) *Plan {
+func (w *world) plan(r Request, choice *cover.Choice, nearestCities *nearestIndex) *Plan {
 	p := &Plan{Users: w.total, Near: choice.Weight}
 	for at, city := range choice.Chosen {
 		l := Location{Place: r.Cities[city], Kept: at < len(r.Keep)}
@@ -155,7 +155,7 @@ func (w *world) plan(r Request, choice *cover.Choice, nearestCities *nearest) *P
 	slices.SortFunc(trips, func(a, b trip) int { return cmp.Compare(a.time, b.time) })
 	p.Typical, p.Slow = quantile(trips, w.total/2), quantile(trips, w.total*0.99)
 	if city, gain := choice.Next(); city >= 0 {
-		p.Next, p.Gain = &r.Cities[w.nearestLike(choice, city)], gain
+		p.Next, p.Gain = &r.Cities[w.nearestEquivalent(choice, city)], gain
 	}
 	return p
 }

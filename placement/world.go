@@ -70,14 +70,14 @@ func (w *world) usersWithin(km float64, step func(int, float64) error) ([]cover.
 	return sets, nil
 }
 
-// firstCell is the initial grid size of merge, in degrees. That is 5 km, or less than 0.1 ms.
-const firstCell = 0.05
+// initialCellDegrees is the initial grid size of merge, in degrees. That is 5 km, or less than 0.1 ms.
+const initialCellDegrees = 0.05
 
 // merge sums the users at each place, in order of first appearance, and drops empty places.
 // If too many places remain, it merges those in one grid cell into the one with most users.
 func merge(users []Users, limit int) []Users {
 	merged := mergeBy(users, func(u Users) [2]float64 { return [2]float64{u.Latitude, u.Longitude} })
-	for cell := firstCell; len(merged) > limit; cell *= 2 {
+	for cell := initialCellDegrees; len(merged) > limit; cell *= 2 {
 		merged = mergeBy(merged, func(u Users) [2]float64 {
 			return [2]float64{math.Floor(u.Latitude / cell), math.Floor(u.Longitude / cell)}
 		})

@@ -38,10 +38,10 @@ func parameters(bind value.Value, snapshot Limited) value.Value {
 	return bind
 }
 
-// limiter inserts the conditions as filters after the loops of a checked query.
-type limiter struct {
-	snapshot Limited
-	next     int // the ID of the next variable
+// rowFilterInjector inserts the conditions as filters after the loops of a checked query.
+type rowFilterInjector struct {
+	snapshot       Limited
+	nextVariableID int // the ID of the next variable
 }
 
 // limit rewrites a checked query for a restricted caller. A profiled query runs on one goroutine, because the degree of
@@ -50,7 +50,7 @@ func limit(q *check.Checked, snapshot Limited, cfg *plan.Config, profile bool) *
 	if slices.ContainsFunc(slices.Concat(q.Reads, q.Writes), func(c *rows.Collection) bool { return !snapshot.All(c) }) {
 		cfg.Untold, cfg.ParallelFrom, cfg.Parallel = true, 1, cfg.Parallel && !profile // Untold omits the estimates
 	}
-	l := &limiter{snapshot: snapshot, next: q.Variables}
+	l := &rowFilterInjector{snapshot: snapshot, nextVariableID: q.Variables}
 	body := ast.RewriteBlock(q.Query.Body, func(e ast.Expr) ast.Expr {
 		s, ok := e.(*ast.Subquery)
 		if !ok {
@@ -64,7 +64,7 @@ func limit(q *check.Checked, snapshot Limited, cfg *plan.Config, profile bool) *
 	return &ast.Query{Text: q.Query.Text, With: q.Query.With, Body: l.block(body)}
 }
 
-func (l *limiter) block(b *ast.Block) *ast.Block {
+func (l *rowFilterInjector) block(b *ast.Block) *ast.Block {
 	out := &ast.Block{Pos: b.Pos}
 	for _, o := range b.Ops {
 		out.Ops = append(out.Ops, o)
@@ -83,7 +83,7 @@ func (l *limiter) block(b *ast.Block) *ast.Block {
 }
 
 // condition returns the filter for the documents of a loop, or nil.
-func (l *limiter) condition(loop *ast.For, name string) (out ast.Expr) {
+func (l *rowFilterInjector) condition(loop *ast.For, name string) (out ast.Expr) {
 	c, ok := l.snapshot.Collection(name)
 	if !ok {
 		return nil
@@ -106,7 +106,7 @@ func join(pos ast.Pos, op ast.Op, l, r ast.Expr) ast.Expr {
 }
 
 // part instantiates a condition for the variable of a loop.
-func (l *limiter) part(loop *ast.For, part predicate.Part) ast.Expr {
+func (l *rowFilterInjector) part(loop *ast.For, part predicate.Part) ast.Expr {
 	return ast.Rewrite(part.Expr, func(e ast.Expr) ast.Expr {
 		switch e := e.(type) {
 		case *ast.Ref:
@@ -122,12 +122,12 @@ func (l *limiter) part(loop *ast.For, part predicate.Part) ast.Expr {
 
 // expansion gives an expansion fresh variables, because a condition may occur several times
 // in a query.
-func (l *limiter) expansion(e *ast.Expansion) ast.Expr {
+func (l *rowFilterInjector) expansion(e *ast.Expansion) ast.Expr {
 	clone, replacements := *e, map[*ast.Variable]ast.Expr{}
 	for _, v := range []**ast.Variable{&clone.Current, &clone.Element} {
 		if old := *v; old != nil {
-			*v = &ast.Variable{Name: old.Name, ID: l.next, Internal: old.Internal}
-			l.next++
+			*v = &ast.Variable{Name: old.Name, ID: l.nextVariableID, Internal: old.Internal}
+			l.nextVariableID++
 			replacements[old] = &ast.Ref{Pos: e.Pos, Name: old.Name, Var: *v}
 		}
 	}

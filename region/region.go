@@ -45,7 +45,7 @@ func SplitFabric(name string) (parent, region string) {
 	return parent, region
 }
 
-const maxName = 32
+const maxNameLength = 32
 
 func validName(name string) bool {
 	for i, r := range name {
@@ -53,13 +53,13 @@ func validName(name string) bool {
 			return false
 		}
 	}
-	return name != "" && len(name) <= maxName
+	return name != "" && len(name) <= maxNameLength
 }
 
 // CheckName refuses what cannot be the name of a region.
 func CheckName(name string) error {
 	if !validName(name) {
-		return fmt.Errorf("region name %.40q: use 1 to %d lower-case letters, digits and -, beginning with a letter", name, maxName)
+		return fmt.Errorf("region name %.40q: use 1 to %d lower-case letters, digits and -, beginning with a letter", name, maxNameLength)
 	}
 	return nil
 }

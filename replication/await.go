@@ -40,7 +40,7 @@ func (r *Runner) Await(ctx context.Context, w Want) error {
 	unmet := make(chan *Unmet, 1)
 	r.put(input{call: func() {
 		delete(r.met, id)
-		unmet <- r.unmet(r.machine.GiveUp(r.now(), id), cause)
+		unmet <- r.unmetError(r.machine.GiveUp(r.now(), id), cause)
 	}})
 	select {
 	case u := <-unmet:
@@ -52,8 +52,8 @@ func (r *Runner) Await(ctx context.Context, w Want) error {
 	}
 }
 
-// unmet names the locations that a want still waits for.
-func (r *Runner) unmet(lacks []Lack, cause error) *Unmet {
+// unmetError builds the error that names the locations for which a Want still waits.
+func (r *Runner) unmetError(lacks []Lack, cause error) *Unmet {
 	u := &Unmet{cause: cause}
 	_, members := r.cfg.Fabric.Membership()
 	for _, l := range lacks {

@@ -1,41 +1,41 @@
 package replication
 
-// Intervals of beats, in milliseconds.
+// Intervals of beats (the heartbeats between neighbours in a sparse fabric), in milliseconds.
 const (
-	busySilence            = 100   // silence on a busy link before a beat
+	busyBeatDelay          = 100   // silence on a busy link before a beat
 	busyMaxInterval        = 250   // between beats on a link that carries entries continuously
-	busyWindow             = 1000  // window for busyBatches, and how long a link then counts as busy
-	beatQuiescent          = 2000  // between beats in a quiescent fabric; beatIdle applies otherwise
+	busyWindow             = 1000  // window for minBusyBatches, and how long a link then counts as busy
+	quiescentBeatInterval  = 2000  // between beats in a quiescent fabric; beatIdle applies otherwise
 	fullVectorInterval     = 10000 // between full vectors
 	evictionVectorInterval = 1000  // between full vectors during evictions, which need to know what each member has
 )
 
-// busyBatches is the number of batches that make a link busy. With fewer, beats would be
+// minBusyBatches is the number of batches that make a link busy. With fewer, beats would be
 // most of its traffic.
-const busyBatches = 5
+const minBusyBatches = 5
 
 // beats is the state of the beats to one neighbour. A Beat is the compact heartbeat of a fabric with planned links, where each member
 // links to only a few neighbours. It carries claims, the members' summaries of their progress (claims.go).
 type beats struct {
-	peerInterval int64 // milliseconds within which the peer promised its next beat
-	ownInterval  int64 // milliseconds within which this location promised the peer its next beat
-	sentAt       int64 // when entries were last sent
-	batches      int   // batches sent since windowStart
-	windowStart  int64
-	busyUntil    int64
-	fullVectorAt int64 // when the full vector was last sent
-	urgent       bool  // claims must be forwarded immediately
-	confirm      bool  // the peer awaits confirmation of its follow list: the logs that it wants forwarded (follow.go)
+	peerInterval  int64 // milliseconds within which the peer promised its next beat
+	ownInterval   int64 // milliseconds within which this location promised the peer its next beat
+	entriesSentAt int64 // when entries were last sent
+	batches       int   // batches sent since windowStart
+	windowStart   int64
+	busyUntil     int64
+	fullVectorAt  int64 // when the full vector was last sent
+	urgent        bool  // claims must be forwarded immediately
+	followAckDue  bool  // the peer awaits confirmation of its follow list: the logs that it wants forwarded (follow.go)
 }
 
 // nextBeat returns when the next beat to a ready peer is due.
 func nextBeat(m *Machine, p *peer) int64 {
 	b := &p.beats
 	switch {
-	case b.urgent, b.confirm:
-		return p.beatAt + beatEager
+	case b.urgent, b.followAckDue:
+		return p.beatAt + beatEager // the minimum interval between beats
 	case m.now.Mono < b.busyUntil:
-		return min(max(p.beatAt, b.sentAt)+busySilence, p.beatAt+busyMaxInterval)
+		return min(max(p.beatAt, b.entriesSentAt)+busyBeatDelay, p.beatAt+busyMaxInterval)
 	}
 	return p.beatAt + min(b.ownInterval, idleBeatInterval(m))
 }
@@ -46,8 +46,8 @@ func recordBatchSent(m *Machine, p *peer) {
 	if now-b.windowStart >= busyWindow {
 		b.batches, b.windowStart = 0, now
 	}
-	b.sentAt = now
-	if b.batches++; b.batches < busyBatches || m.cfg.OneProcess {
+	b.entriesSentAt = now
+	if b.batches++; b.batches < minBusyBatches || m.cfg.OneProcess {
 		return
 	}
 	if now >= b.busyUntil {
@@ -59,38 +59,42 @@ func recordBatchSent(m *Machine, p *peer) {
 // idleBeatInterval returns the time between beats on a link that is not busy.
 func idleBeatInterval(m *Machine) int64 {
 	if quiescent(m) {
-		return beatQuiescent
+		return quiescentBeatInterval
 	}
-	return paced(m, beatIdle)
+	return paced(m, beatIdle) // paced lengthens an interval if all locations share one process
 }
 
-// quiescent reports whether nothing changes in the fabric and no caller waits for claims.
+// quiescent reports whether nothing changes in a sparse fabric and no caller waits for other members. m.wants holds those waits (want.go).
 func quiescent(m *Machine) bool { return sparse(m) && m.progress.Quiet && len(m.wants.list) == 0 }
 
-// sendBeat sends a neighbour proof of liveness, the answer to its request, and pending claims.
+// sendBeat sends a neighbour proof of liveness, the answer to its request, and pending claims. In the message, Ask requests an
+// immediate reply, Whole says that the full version vector is included, and Within promises the time to the next beat. Echo
+// repeats the timestamp of the neighbour's last beat and Held is the time since that beat arrived, so the neighbour can compute
+// the round trip.
 func sendBeat(m *Machine, p *peer) {
 	b := &p.beats
 	vectorInterval := int64(fullVectorInterval)
 	if len(m.evict.leaving) > 0 {
 		vectorInterval = evictionVectorInterval
 	}
-	changed := p.beatVer != m.assess.version
-	fullVector := p.eager.answer || changed && (m.now.Mono < p.eager.until || m.now.Mono-b.fullVectorAt >= vectorInterval)
+	vectorChanged := p.beatVer != m.assess.version
+	// p.eager tracks the neighbour's requests for immediate replies.
+	fullVector := p.eager.answer || vectorChanged && (m.now.Mono < p.eager.until || m.now.Mono-b.fullVectorAt >= vectorInterval)
 	b.ownInterval = idleBeatInterval(m)
 	if m.now.Mono < b.busyUntil {
-		b.ownInterval = busySilence
+		b.ownInterval = busyBeatDelay
 	}
 	msg := Beat{
 		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(), Within: uint32(b.ownInterval), Follows: p.out.version,
 		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p),
 	}
-	if p.heard.mono >= 0 {
+	if p.heard.mono >= 0 { // p.heard holds the neighbour's last beat
 		msg.Echo, msg.Held = p.heard.mono, m.now.Mono-p.heard.at
 	}
 	if fullVector {
 		msg.Vector, b.fullVectorAt, p.beatVer = m.progress.Vector, m.now.Mono, m.assess.version
 	}
-	p.beatAt, b.urgent, b.confirm = m.now.Mono, false, false
+	p.beatAt, b.urgent, b.followAckDue = m.now.Mono, false, false
 	m.send(p, msg)
 }
 
@@ -104,10 +108,11 @@ func dueSoon(m *Machine, p *peer) bool {
 // idleAfterBeat reports whether a beat left nothing to do before the next scheduled wakeup.
 // That is true of most beats when there are many neighbours.
 func idleAfterBeat(m *Machine) bool {
-	return sparse(m) && m.now.Mono < m.sleep && !m.routes.heardAgain && !m.unsent && !m.routes.followsPending &&
+	return sparse(m) && m.now.Mono < m.sleep && !m.routes.peerRevived && !m.unsent && !m.routes.followsPending &&
 		(len(m.wants.list) == 0 || !m.wants.dirty)
 }
 
+// onBeat handles a neighbour's beat: its claims, version vector, clock readings and flow-control credit. sendBeat explains the fields.
 func onBeat(m *Machine, p *peer, b Beat) {
 	m.count.Heartbeats++
 	for i := range b.Claims {
@@ -118,29 +123,29 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	}
 	if b.Whole {
 		if !m.ownLogHolds(p, b.Vector.At(m.cfg.Self)) {
-			return
+			return // this location is rejected, as when the neighbour has more of its log than its own disk has
 		}
 		p.heard.vector, p.heard.end = b.Vector, b.End
-		offered(m, p)
-		m.sleep = 0
+		offered(m, p) // flags the logs in which the neighbour is ahead, for repair
+		m.sleep = 0   // recompute the next wakeup
 	}
 	b.Echo -= m.cfg.monoOffset()
 	p.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
-	p.beats.peerInterval, p.follows.confirmed = max(int64(b.Within), busySilence), b.Follows
+	p.beats.peerInterval, p.follows.confirmed = max(int64(b.Within), busyBeatDelay), b.Follows
 	m.routes.followsPending = m.routes.followsPending || p.follows.confirmed != p.follows.version && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)
-	m.routes.heardAgain = m.routes.heardAgain || !p.follows.alive && mayFeed(p)
+	m.routes.peerRevived = m.routes.peerRevived || !p.follows.alive && mayFeed(p)
 	p.out.credit(b.Credit)
 	m.unsent = m.unsent || p.out.due
 	if o := m.known(p.origin); o != nil && !p.joining {
-		o.said.at = m.now.Mono
+		o.said.at = m.now.Mono // o.said holds the member's latest progress reports, and when it was last heard
 		if b.Echo >= p.opened && b.Echo <= m.now.Mono {
 			o.fresh.heard(logEnd{b.Echo, b.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
-			m.wants.dirty = true
+			m.wants.dirty = true // recheck the waiting callers
 		}
 	}
 	if b.Ask {
-		m.asked(p)
+		m.asked(p) // schedules an immediate reply
 	}
 }

@@ -7,10 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// In a fabric that is too large for a full mesh (a sparse one), each log is relayed along a tree, and members do not broadcast their vectors.
-// Once a second each member makes a claim, a summary of its progress that travels down the tree of its log.
-// Relays forward claims unchanged and never merge them: a location that spoke for others
-// would have to prove that the receiver holds all of their logs, not only its own.
+// In a fabric that is too large for a full mesh (a sparse one), each log is relayed along a tree, and members do not broadcast
+// their vectors. Once a second each member makes a claim, a summary of its progress that travels down the tree of its log in
+// heartbeats (beats). Relays forward claims unchanged and never merge them: a location that spoke for others would have to
+// prove that the receiver holds all of their logs, not only its own. origin.said holds the claims received from one member, and
+// its field passing is the one to relay.
 
 // Intervals of claims, in milliseconds.
 const (
@@ -18,7 +19,7 @@ const (
 	claimIdleInterval = 5000 // between claims in a quiescent fabric
 	claimFastInterval = 50   // between claims while a caller waits for answers
 	askInterval       = 500  // before members are asked again; doubles up to claimIdleInterval
-	lagSpan           = 1000 // lag beyond which a claim lists a log separately
+	lagThreshold      = 1000 // lag beyond which a claim lists a log separately
 )
 
 const (
@@ -33,13 +34,13 @@ const (
 type claims struct {
 	own           Claim
 	at            int64 // when the last claim was made
-	askAt         int64 // when to ask the members next, while callers wait for answers (wants)
+	askAt         int64 // when to ask the members next, while callers wait for answers (Machine.wants)
 	timesAsked    int   // times the members were asked since the last want began
 	questionTimes []int64
 	answers       []Answer    // newest last; repeated in claims because a relay may forward only the latest
 	answerPending bool        // an answer is waiting to be sent
 	answerAt      int64       // when the last question came
-	rows          []clock.Row // buffer reused by summary
+	rows          []clock.Row // buffer reused by summarizeProgress
 	due           []*Claim    // buffer reused by claimsFor
 	heard         bool        // a claim of another member has arrived
 }
@@ -54,13 +55,13 @@ func completeThrough(m *Machine, o *origin) clock.Time {
 	return t
 }
 
-// summary returns the floor, a time up to which all logs are applied here. Logs that lag far behind are exempt, and listed with their own times.
-func summary(m *Machine) (floor clock.Time, lags []clock.Row) {
+// summarizeProgress returns the floor, a time up to which all logs are applied here. Logs that lag far behind are exempt, and listed with their own times.
+func summarizeProgress(m *Machine) (floor clock.Time, lags []clock.Row) {
 	rows := m.claims.rows[:0]
 	for _, o := range m.origins {
 		if o.id == m.cfg.Self {
 			rows = append(rows, clock.Row{Origin: o.id, Time: m.progress.Vouched})
-		} else if counted(o) {
+		} else if counted(o) { // joined, or still being evicted
 			rows = append(rows, clock.Row{Origin: o.id, Time: completeThrough(m, o)})
 		}
 	}
@@ -70,7 +71,7 @@ func summary(m *Machine) (floor clock.Time, lags []clock.Row) {
 	}
 	slices.SortFunc(rows, func(a, b clock.Row) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Origin, b.Origin)) })
 	limit := min(maxLags, len(rows)-1)
-	for len(lags) < limit && rows[len(lags)].Time.Plus(lagSpan) < rows[limit].Time {
+	for len(lags) < limit && rows[len(lags)].Time.Plus(lagThreshold) < rows[limit].Time {
 		lags = append(lags, rows[len(lags)])
 	}
 	return truncateToMillis(rows[len(lags)].Time), lags
@@ -82,7 +83,7 @@ func truncateToMillis(t clock.Time) clock.Time { return clock.TimeOf(t.Millis())
 // claimDue returns when this location makes its next claim.
 func claimDue(m *Machine) int64 {
 	c := &m.claims
-	due := c.at + paced(m, claimInterval)
+	due := c.at + paced(m, claimInterval) // paced lengthens an interval if all locations share one process
 	if quiescent(m) {
 		due = c.at + claimIdleInterval
 	}
@@ -113,7 +114,7 @@ func makeClaim(m *Machine) bool {
 		Feature: m.cfg.Feature, Answers: c.answers,
 	}
 	if m.progress.Founders == nil { // otherwise the summary could miss the log of a location that created the fabric concurrently
-		own.Floor, own.Lags = summary(m)
+		own.Floor, own.Lags = summarizeProgress(m)
 		own.Newest = truncateToMillis(m.progress.Vector.Newest()).Plus(1)
 	}
 	if own.Ask = len(m.wants.list) > 0 && m.now.Mono >= c.askAt; own.Ask {
@@ -129,17 +130,17 @@ func makeClaim(m *Machine) bool {
 // forwardClaim queues a new claim for the next beat. Only questions, and answers on the path
 // to the member that asked, are sent immediately. Otherwise each question would cost a
 // message for every pair of members.
-func forwardClaim(m *Machine, author *origin, asks bool, answers []Answer) {
+func forwardClaim(m *Machine, author *origin, isQuestion bool, answers []Answer) {
 	eachFollower(author, func(p *peer, f *feed) {
 		f.claim = true
-		if asks || slices.ContainsFunc(answers, func(a Answer) bool { return leadsTo(m, author.id, p, a.To) }) {
+		if isQuestion || slices.ContainsFunc(answers, func(a Answer) bool { return routesThrough(m, author.id, p, a.To) }) {
 			p.beats.urgent, m.sleep, m.beatsAt = true, 0, 0
 		}
 	})
 }
 
-// leadsTo reports whether the plan routes a log to a member through a peer.
-func leadsTo(m *Machine, log clock.Origin, p *peer, to clock.Origin) bool {
+// routesThrough reports whether the plan routes a log to a member through a peer.
+func routesThrough(m *Machine, log clock.Origin, p *peer, to clock.Origin) bool {
 	plan := m.routes.plan
 	return p.origin == to || plan == nil || !plan.Has(to) || !plan.Has(log) || plan.Through(log, to, p.origin)
 }
@@ -175,7 +176,7 @@ func claimsFor(m *Machine, p *peer) []Claim {
 // weaker than a new one but never wrong.
 func onClaim(m *Machine, c *Claim) {
 	o := m.known(c.Author)
-	if o == nil || o.id == m.cfg.Self || !c.after(&o.said.passing) {
+	if o == nil || o.id == m.cfg.Self || !c.isNewerThan(&o.said.passing) {
 		return
 	}
 	m.claims.heard, o.said.at = true, m.now.Mono
@@ -193,12 +194,12 @@ func onClaim(m *Machine, c *Claim) {
 		}
 	}
 	if c.Ask {
-		answer(m, Answer{c.Author, c.Moment})
+		queueAnswer(m, Answer{c.Author, c.Moment})
 	}
 }
 
-// answer adds the answer to a question to the next claims.
-func answer(m *Machine, a Answer) {
+// queueAnswer adds the answer to a question to the next claims.
+func queueAnswer(m *Machine, a Answer) {
 	c := &m.claims
 	others := slices.DeleteFunc(slices.Clone(c.answers), func(b Answer) bool { return b.To == a.To }) // earlier claims share the list
 	c.answers = append(others[max(0, len(others)-maxAnswers+1):], a)
@@ -215,19 +216,19 @@ func (c *Claim) newAnswers(before *Claim) (answers []Answer) {
 	return answers
 }
 
-// after reports whether c was made after d, a claim of the same author. Moment breaks ties
+// isNewerThan reports whether c was made after d, a claim of the same author. Moment breaks ties
 // because the log's clock may stand still. A restart always advances that clock.
-func (c *Claim) after(d *Claim) bool {
+func (c *Claim) isNewerThan(d *Claim) bool {
 	return c.Vouched > d.Vouched || c.Vouched == d.Vouched && c.Moment > d.Moment
 }
 
-// neighbourHolds reports whether a neighbour's last vector covers w.
-func neighbourHolds(m *Machine, o *origin, w clock.Vector) bool {
+// neighbourCovers reports whether a neighbour's last vector covers w.
+func neighbourCovers(m *Machine, o *origin, w clock.Vector) bool {
 	if !sparse(m) {
 		return false
 	}
 	p := m.session(o.id)
-	return p != nil && m.covered(&claim{vector: p.heard.vector}, w)
+	return p != nil && m.claimCovers(&claim{vector: p.heard.vector}, w)
 }
 
 // claimed returns the time up to which the author of a claim had a log.
@@ -240,15 +241,15 @@ func claimed(m *Machine, c *claim, log clock.Origin) clock.Time {
 			return lag.Time
 		}
 	}
-	if o := m.known(log); o == nil || o.joined > c.least() {
+	if o := m.known(log); o == nil || o.joined > c.minTime() {
 		return 0
 	}
 	return c.floor
 }
 
-// least returns the time up to which the author of a claim had all logs. The author may not
+// minTime returns the time up to which the author of a claim had all logs. The author may not
 // know of members that joined later, so the claim says nothing about their logs.
-func (c *claim) least() clock.Time {
+func (c *claim) minTime() clock.Time {
 	t := c.floor
 	for _, lag := range c.lags {
 		t = min(t, lag.Time)
@@ -264,7 +265,7 @@ func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 		if !counted(o) || o.id == m.cfg.Self || c.floor == 0 {
 			continue
 		}
-		floor, least = min(floor, c.floor), min(least, c.least())
+		floor, least = min(floor, c.floor), min(least, c.minTime())
 		for _, lag := range c.lags {
 			i, ok := slices.BinarySearchFunc(v, lag.Origin, func(r clock.Row, id clock.Origin) int { return cmp.Compare(r.Origin, id) })
 			if ok {

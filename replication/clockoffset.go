@@ -4,8 +4,8 @@ package replication
 // location would take its own clock to be ahead and refuse writes. So a message that may be late corrects the offset only by the
 // amount that its delay cannot explain.
 
-// lateAfter is the delay, in milliseconds, beyond which a message is too old to measure the sender's clock.
-const lateAfter = 1000
+// maxSampleDelay is the delay, in milliseconds, beyond which a message is too old to measure the sender's clock.
+const maxSampleDelay = 1000
 
 // measure takes the round trip and the clock offset from a heartbeat. mono and wall are the peer's clocks. echo is when this location
 // sent the last heartbeat that the peer has received, or negative, and held is how long the peer waited before it replied.
@@ -22,7 +22,7 @@ func (p *peer) measure(now Instant, mono, wall, echo, held int64) {
 	if !h.timed || rtt < h.shortest {
 		h.shortest = rtt
 	}
-	if rtt <= min(h.shortest, lateAfter)+lateAfter {
+	if rtt <= min(h.shortest, maxSampleDelay)+maxSampleDelay {
 		h.offset = wall + rtt/2 - now.Wall
 	} else {
 		h.clampOffset(wall-now.Wall, rtt)
@@ -38,10 +38,10 @@ func (p *peer) measure(now Instant, mono, wall, echo, held int64) {
 func (p *peer) estimateOffset(now Instant, wall int64, isReply bool) {
 	h := &p.heard
 	apparent, maxDelay := wall-now.Wall, now.Mono-p.opened
-	h.unconfirmed = !isReply && apparent < -lateAfter
+	h.unconfirmed = !isReply && apparent < -maxSampleDelay
 	switch {
 	case h.unconfirmed:
-	case isReply && maxDelay > lateAfter:
+	case isReply && maxDelay > maxSampleDelay:
 		h.clampOffset(apparent, maxDelay)
 	default:
 		h.offset = apparent + h.roundTrip()/2

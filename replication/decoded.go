@@ -37,7 +37,7 @@ func (d *DecodeCache) decode(fabric string, coded *codec.Coded, e *codec.Entry, 
 	}
 	err := coded.Decode(e, past)
 	if err == nil {
-		d.keep(id, e.Deps)
+		d.add(id, e.Deps)
 	}
 	return err
 }
@@ -51,7 +51,7 @@ func (d *DecodeCache) find(id entryID) (deps clock.Vector, ok bool) {
 	return deps, ok
 }
 
-func (d *DecodeCache) keep(id entryID, deps clock.Vector) {
+func (d *DecodeCache) add(id entryID, deps clock.Vector) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.current == nil || len(d.current) == minCachedEntries {

@@ -9,7 +9,7 @@ import (
 const (
 	minLiveLinks   = 3    // planned links that must be alive
 	extraLinksStep = 4    // links added at a time while fewer are alive
-	dialWait       = 3000 // milliseconds before a requested link counts as missing
+	dialTimeout    = 3000 // milliseconds before a requested link counts as missing
 )
 
 // dialState records the links that this location has requested.
@@ -38,11 +38,11 @@ func dial(m *Machine) {
 		d.extraLinks = 0
 	case !wasIsolated:
 		d.at = m.now.Mono
-	case len(m.routes.alive) < minLiveLinks && m.now.Mono-d.at >= dialWait:
+	case len(m.routes.alive) < minLiveLinks && m.now.Mono-d.at >= dialTimeout:
 		d.extraLinks, d.at = min(d.extraLinks+extraLinksStep, len(m.progress.Members.Remaining())), m.now.Mono
 	}
 	if d.extraLinks > 0 {
-		planned = append(planned, nearest(m, planned, d.extraLinks)...)
+		planned = append(planned, nearestMembers(m, planned, d.extraLinks)...)
 	}
 	names := make([]string, 0, len(planned))
 	for _, o := range planned {
@@ -57,8 +57,8 @@ func dial(m *Machine) {
 	}
 }
 
-// nearest returns the nearest members that are not excluded.
-func nearest(m *Machine, excluded []clock.Origin, limit int) []clock.Origin {
+// nearestMembers returns the nearest members that are not excluded.
+func nearestMembers(m *Machine, excluded []clock.Origin, limit int) []clock.Origin {
 	all := slices.DeleteFunc(m.routes.plan.Nearest(m.cfg.Self), func(o clock.Origin) bool { return slices.Contains(excluded, o) })
 	return all[:min(limit, len(all))]
 }

@@ -28,7 +28,7 @@ func decodeFollow(r *codec.Reader) Message {
 	return m
 }
 
-// Append appends the encoded message.
+// Append appends the encoded heartbeat. sendBeat explains its fields.
 func (m Beat) Append(dst []byte) []byte {
 	dst = append(dst, messageVersion, kindBeat, flag(m.Joining, 1)|flag(m.Ask, 2)|flag(m.Whole, 4))
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Wall), m.Mono)

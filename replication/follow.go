@@ -16,11 +16,11 @@ import (
 
 // Intervals of planned links, in milliseconds.
 const (
-	replanInterval   = 10000 // between plans, when members change
-	planPause        = 250   // per member; the total replaces replanInterval if it is shorter
-	livenessInterval = 50    // between liveness checks of neighbours
-	followRetry      = 200   // before an unconfirmed follow list is resent
-	maxMissedBeats   = 3     // missed beats before a neighbour counts as silent
+	replanInterval       = 10000 // between plans, when members change
+	replanDelayPerMember = 250   // per member; the total replaces replanInterval if it is shorter
+	livenessInterval     = 50    // between liveness checks of neighbours
+	followRetryInterval  = 200   // before an unconfirmed follow list is resent
+	maxMissedBeats       = 3     // missed beats before a neighbour counts as silent
 )
 
 // maxFeeders bounds the feeders of one log.
@@ -28,19 +28,19 @@ const maxFeeders = 3
 
 // routes is the routing state of this location in a fabric that is too large for a full mesh.
 type routes struct {
-	plan            *plan.Plan  // nil or complete in a full mesh
-	trees           bool        // the plan has had trees at some time since the process started
-	stale           bool        // members changed after the plan was made
-	at              int64       // when the plan was made
-	since           int64       // when trees became true
-	dirty           bool        // logs may need other feeders
-	followsPending  bool        // a follow list may need to be sent
-	resendAt        int64       // when to resend one; zero if all are confirmed
-	alive           []neighbour // as of the last liveness check
-	heardAgain      bool        // a silent neighbour has spoken since that check
-	aliveAt         int64       // time of that check
-	claimsCheckedAt int64       // time of the last check for missing progress reports; see seekClaims
-	wake            int64       // the latest wakeup that the machine requested
+	plan              *plan.Plan  // nil or complete in a full mesh
+	trees             bool        // the plan has had trees at some time since the process started
+	stale             bool        // members changed after the plan was made
+	at                int64       // when the plan was made
+	since             int64       // when trees became true
+	dirty             bool        // logs may need other feeders
+	followsPending    bool        // a follow list may need to be sent
+	resendAt          int64       // when to resend one; zero if all are confirmed
+	alive             []neighbour // as of the last liveness check
+	peerRevived       bool        // a silent neighbour has spoken since that check
+	livenessCheckedAt int64       // time of that check
+	claimsCheckedAt   int64       // time of the last check for missing progress reports; see seekClaims
+	wake              int64       // the latest wakeup that the machine requested
 	dialState
 }
 
@@ -89,13 +89,13 @@ func sparse(m *Machine) bool { return m.routes.trees }
 // replan makes a new plan after members have changed. It limits the rate of plans with trees.
 func replan(m *Machine) {
 	r := &m.routes
-	if m.cfg.Plans == nil || !r.stale || m.joining() || r.trees && m.now.Mono-r.at < min(replanInterval, planPause*int64(len(m.origins))) {
+	if m.cfg.Plans == nil || !r.stale || m.joining() || r.trees && m.now.Mono-r.at < min(replanInterval, replanDelayPerMember*int64(len(m.origins))) {
 		return
 	}
 	r.plan, r.stale, r.at, r.dirty = m.cfg.Plans.Of(m.progress.Members), false, m.now.Mono, true
 	if !r.trees && (!r.plan.Complete() || m.cfg.mayInheritTrees(m.progress.Members)) {
 		r.trees, r.since, r.followsPending, m.restless = true, m.now.Mono, true, true
-		lookAgain(m)
+		lookAgain(m) // recheck all logs for entries to send
 	}
 }
 
@@ -105,8 +105,8 @@ func updateRoutes(m *Machine) {
 		return
 	}
 	r := &m.routes
-	if r.dirty || r.heardAgain || m.now.Mono-r.aliveAt >= livenessInterval {
-		r.aliveAt, r.heardAgain = m.now.Mono, false
+	if r.dirty || r.peerRevived || m.now.Mono-r.livenessCheckedAt >= livenessInterval {
+		r.livenessCheckedAt, r.peerRevived = m.now.Mono, false
 		changed := refreshLiveness(m) || r.dirty
 		if changed || r.isolated {
 			dial(m)
@@ -135,11 +135,11 @@ func updateRoutes(m *Machine) {
 
 // followsDue returns when an unconfirmed follow list is resent. patient lengthens a timeout if all locations share one process.
 func followsDue(m *Machine, p *peer) int64 {
-	return p.follows.at + patient(m, max(followRetry, 2*p.rtt()))
+	return p.follows.at + patient(m, max(followRetryInterval, 2*p.rtt()))
 }
 
-// changeFollows starts a new version of a neighbour's follow list.
-func changeFollows(m *Machine, p *peer) {
+// bumpFollowVersion starts a new version of a neighbour's follow list.
+func bumpFollowVersion(m *Machine, p *peer) {
 	p.follows.version++
 	m.routes.followsPending = true
 }
@@ -190,7 +190,7 @@ func reroute(m *Machine, o *origin) {
 	o.route.by = nil
 	if o.id == m.cfg.Self || o.state != member.Joined && !m.founds(o) {
 		for _, f := range o.feeders {
-			changeFollows(m, f.peer)
+			bumpFollowVersion(m, f.peer)
 		}
 		o.feeders = nil
 		return
@@ -236,11 +236,11 @@ func (o *origin) fedBy(p *peer) bool {
 func follow(m *Machine, o *origin, p *peer) {
 	o.feeders = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == p })
 	if len(o.feeders) == maxFeeders {
-		changeFollows(m, o.feeders[0].peer)
+		bumpFollowVersion(m, o.feeders[0].peer)
 		o.route.by = nil
 		o.feeders = slices.Delete(o.feeders, 0, 1)
 	}
-	changeFollows(m, p)
+	bumpFollowVersion(m, p)
 	p.follows.version = max(p.follows.version, m.cfg.counterFloor(m.now))
 	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version})
 	if i, ok := slices.BinarySearchFunc(p.follows.logs, o.id, func(o *origin, id clock.Origin) int { return cmp.Compare(o.id, id) }); !ok {
@@ -255,7 +255,7 @@ func onFeederEntries(m *Machine, o *origin, p *peer, last clock.Time) {
 	i := slices.IndexFunc(o.feeders, func(f feeder) bool { return f.peer == p })
 	if i < 0 {
 		if f := &p.follows; f.sent == f.version && f.confirmed == f.version {
-			changeFollows(m, p)
+			bumpFollowVersion(m, p)
 		}
 		return
 	}
@@ -267,7 +267,7 @@ func onFeederEntries(m *Machine, o *origin, p *peer, last clock.Time) {
 	}
 	for _, f := range o.feeders {
 		if f.peer != p {
-			changeFollows(m, f.peer)
+			bumpFollowVersion(m, f.peer)
 		}
 	}
 	if o.feeders = append(o.feeders[:0], o.feeders[i]); o.route.by != p {
@@ -298,7 +298,7 @@ func sendFollows(m *Machine, p *peer) {
 
 // onFollow handles a neighbour's follow list, which may be late or duplicated.
 func onFollow(m *Machine, p *peer, f Follow) {
-	p.beats.confirm, m.unsent = true, true
+	p.beats.followAckDue, m.unsent = true, true
 	defer func() {
 		if !sparse(m) {
 			sendBeat(m, p) // plain heartbeats cannot confirm a follow list

@@ -17,10 +17,10 @@ import (
 // requests (pulls) the entry in full.
 
 const (
-	generatorWindow   = 3000 // milliseconds for which entries are likely to be named as generators
-	maxCompactEntries = 256  // entries in a compact batch; in a longer one they share dependencies anyway
-	maxLookups        = 200  // log lookups per second; each decodes up to 64 records and slows a lagging location further
-	rowBytes          = 16   // memory per vector row
+	generatorWindow     = 3000 // milliseconds for which entries are likely to be named as generators
+	maxCompactEntries   = 256  // entries in a compact batch; in a longer one they share dependencies anyway
+	maxLookupsPerSecond = 200  // log lookups per second; each decodes up to 64 records and slows a lagging location further
+	rowBytes            = 16   // memory per vector row
 )
 
 // recentDeps holds the dependencies of the last entries of a log, without gaps.
@@ -113,7 +113,7 @@ func lookupDeps(m *Machine, entry clock.Row) (clock.Vector, bool) {
 	if m.now.Mono-m.lookupsAt >= 1000 {
 		m.lookups, m.lookupsAt = 0, m.now.Mono
 	}
-	if m.lookups++; m.lookups > maxLookups {
+	if m.lookups++; m.lookups > maxLookupsPerSecond {
 		return nil, false
 	}
 	past, err := m.store.Past(entry.Origin, entry.Time)

@@ -27,12 +27,12 @@ func TestLookupsInTheLogsAreBounded(t *testing.T) {
 	for second := range int64(3) {
 		m.enter(Instant{Mono: 1000 * second})
 		known := 0
-		for range 2 * maxLookups {
+		for range 2 * maxLookupsPerSecond {
 			if _, ok := lookupDeps(m, clock.Row{Origin: 2, Time: 5}); ok {
 				known++
 			}
 		}
-		if known != maxLookups || logs.lookups != int(second+1)*maxLookups {
+		if known != maxLookupsPerSecond || logs.lookups != int(second+1)*maxLookupsPerSecond {
 			t.Errorf("second %d: %d known, %d lookups so far", second, known, logs.lookups)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 // than a group of one, so under steady writes a runner pauses between groups. Single writes pass without delay.
 
 const (
-	loadThreshold = 20               // entries per second
-	pauseEach     = time.Millisecond // per member, or per active runner
+	loadThreshold  = 20               // entries per second
+	pausePerMember = time.Millisecond // per member, or per active runner
 
 	activeThreshold = 40                     // runners of full meshes that apply entries within a second
 	maxMeshPause    = 150 * time.Millisecond // less than directWait, after which a peer would ask for entries again
@@ -38,7 +38,7 @@ func (l *load) pause(now time.Duration, applied uint64, members int) time.Durati
 	if l.applied = applied; !l.heavy && applied-l.before < loadThreshold {
 		return 0
 	}
-	return time.Duration(members) * pauseEach
+	return time.Duration(members) * pausePerMember
 }
 
 // ProcessLoad counts the runners of full meshes that apply entries in one process. Many small fabrics, such as regions, load its cores
@@ -70,7 +70,7 @@ func (p *ProcessLoad) pause(l *load, now time.Duration, applied uint64) time.Dur
 	if p.previous < activeThreshold {
 		return 0
 	}
-	return min(time.Duration(p.previous)*pauseEach, maxMeshPause)
+	return min(time.Duration(p.previous)*pausePerMember, maxMeshPause)
 }
 
 func (r *Runner) pauseUnderLoad() {

@@ -9,7 +9,7 @@ import (
 func TestPausesOnlyUnderSteadyWrites(t *testing.T) {
 	t.Parallel()
 	const members = 200
-	for every, want := range map[time.Duration]time.Duration{10 * time.Millisecond: members * pauseEach, 100 * time.Millisecond: 0} {
+	for every, want := range map[time.Duration]time.Duration{10 * time.Millisecond: members * pausePerMember, 100 * time.Millisecond: 0} {
 		var l load
 		var applied uint64
 		var last time.Duration
@@ -35,7 +35,7 @@ func TestPausesOnlyUnderSteadyWrites(t *testing.T) {
 // TestManySmallFabricsPause lets runners apply two entries a second each.
 func TestManySmallFabricsPause(t *testing.T) {
 	t.Parallel()
-	for runners, want := range map[int]time.Duration{30: 0, 100: 100 * pauseEach, 1000: maxMeshPause} {
+	for runners, want := range map[int]time.Duration{30: 0, 100: 100 * pausePerMember, 1000: maxMeshPause} {
 		var process ProcessLoad
 		var last time.Duration
 		loads, now := make([]load, runners), time.Hour

@@ -10,8 +10,8 @@ import (
 // confirms evictions. A leaf is a member that does not relay logs.
 const (
 	markInterval = 1000  // between marks of one member
-	markWait     = 5000  // before an eviction report, sent as a message, replaces a missing mark
-	leafAfter    = 30000 // of silence before a member stops being a relay
+	markTimeout  = 5000  // before an eviction report, sent as a message, replaces a missing mark
+	leafTimeout  = 30000 // silence after which a member stops being a relay
 	leafInterval = 1000  // between such decisions of the anchor, the member that decides on membership
 )
 
@@ -48,7 +48,7 @@ func markEnds(m *Machine) (overdue bool) {
 			m.emit(AppendMember{member.Change{Kind: member.Mark, Origin: m.cfg.Self, Evicted: evicted}})
 		}
 	}
-	return m.now.Mono-k.since >= markWait
+	return m.now.Mono-k.since >= markTimeout
 }
 
 // placeLeaves lets the anchor stop routing logs through silent members, by making them leaves.
@@ -71,10 +71,11 @@ func placeLeaves(m *Machine) {
 	}
 	for i := range members {
 		o := m.known(members[i].Origin)
-		if o == nil || o.id == m.cfg.Self || m.now.Wall-o.joined.Millis() < leafAfter {
+		if o == nil || o.id == m.cfg.Self || m.now.Wall-o.joined.Millis() < leafTimeout {
 			continue // a new member is silent until it has copied the data
 		}
-		switch silent := m.now.Mono-max(o.said.at, m.routes.since) >= leafAfter; {
+		// o.said.at is when the member was last heard, directly or through a relay.
+		switch silent := m.now.Mono-max(o.said.at, m.routes.since) >= leafTimeout; {
 		case silent && !members[i].Leaf && 4*(leaves+1) <= len(members):
 			m.emit(roleChange(o.id, member.Leaf))
 			return

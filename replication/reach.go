@@ -7,11 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Timeouts of the failure detector, in milliseconds. Its verdict only ends waits early, so
-// no guarantee depends on it.
+// Timeouts of the failure detector, in milliseconds. Its verdict only ends waits early, so no guarantee depends on it.
+// deafAfter is the silence after which a member counts as unheard, and origin.said records when a member's reports last
+// arrived.
 const (
 	connectTimeout = 3000                  // after the start, for the first stream to a member
-	relayedWithin  = passAgain + deafAfter // between two relayed claims (progress summaries) of a member
+	relayTimeout   = passAgain + deafAfter // between two relayed claims (progress summaries) of a member
 	claimTimeout   = 2 * claimIdleInterval // between two claims of a member, in a fabric without a full mesh
 )
 
@@ -77,7 +78,7 @@ func outageOf(m *Machine) (out fabric.Outage) {
 		if o.said.at == 0 && (p == nil || p.origin != o.id) && m.now.Mono-m.startedAt < patient(m, connectTimeout) {
 			continue
 		}
-		unreachable := isolated || !relayed(m, o)
+		unreachable := isolated || !isReachableByRelay(m, o)
 		if unreachable {
 			out.Unreachable = append(out.Unreachable, o.id)
 		}
@@ -90,12 +91,12 @@ func outageOf(m *Machine) (out fabric.Outage) {
 
 func mayRelay(p *peer) bool { return p.up && p.refused == 0 && !p.joining }
 
-// relayed reports whether entries may still pass between this location and a member through others.
-func relayed(m *Machine, o *origin) bool {
+// isReachableByRelay reports whether entries may still pass between this location and a member through others.
+func isReachableByRelay(m *Machine, o *origin) bool {
 	if sparse(m) {
 		return m.now.Mono-max(o.said.at, m.routes.since, m.startedAt) < patient(m, claimTimeout)
 	}
-	if at := o.said.relayedAt; at != 0 && m.now.Mono-at < relayedWithin {
+	if at := o.said.relayedAt; at != 0 && m.now.Mono-at < relayTimeout {
 		return true
 	}
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {

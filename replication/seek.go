@@ -13,11 +13,11 @@ import (
 
 // Intervals of the feeder search, in milliseconds.
 const (
-	seekOffPlan  = claimIdleInterval + beatQuiescent // without a claim, while not using the planned feeder; every loop has such a location
-	seekOnPlan   = 15000                             // without a claim, while using the planned feeder; the exit of a loop may be here
-	seekTimeout  = 2000                              // for a neighbour to forward a new claim
-	seekBackoff  = 30000                             // between attempts after every neighbour was tried
-	seekInterval = 1000                              // between checks of all members
+	offPlanSeekDelay = claimIdleInterval + quiescentBeatInterval // without a claim, while not using the planned feeder; every loop has such a location
+	onPlanSeekDelay  = 15000                                     // without a claim, while using the planned feeder; the exit of a loop may be here
+	seekTimeout      = 2000                                      // for a neighbour to forward a new claim
+	seekBackoff      = 30000                                     // between attempts after every neighbour was tried
+	seekInterval     = 1000                                      // between checks of all members
 )
 
 // feederSearch is the search for a neighbour that receives the claims of one member.
@@ -28,7 +28,8 @@ type feederSearch struct {
 	peer  *peer // the neighbour being tried
 }
 
-// seekClaims follows the logs of silent members at further neighbours. One that brings a new claim stays a feeder.
+// seekClaims follows the logs of silent members at further neighbours. One that brings a new claim stays a feeder. The helpers
+// patient and paced lengthen timeouts if all locations share one process.
 func seekClaims(m *Machine) {
 	r, now := &m.routes, m.now.Mono
 	if now-r.claimsCheckedAt < seekInterval {
@@ -36,22 +37,22 @@ func seekClaims(m *Machine) {
 	}
 	r.claimsCheckedAt = now
 	for _, o := range m.origins {
-		wait := int64(seekOnPlan)
+		wait := int64(onPlanSeekDelay)
 		if o.route.by == nil {
-			wait = seekOffPlan
+			wait = offPlanSeekDelay
 		}
 		if s := &o.seek; now-max(s.since, r.since) >= patient(m, wait) && now >= s.at && o.state == member.Joined && o.id != m.cfg.Self {
-			tryNext(m, o)
+			tryNextFeeder(m, o)
 		}
 	}
 }
 
-// tryNext drops the neighbour that was tried and tries another, starting with the member itself.
-func tryNext(m *Machine, o *origin) {
+// tryNextFeeder drops the neighbour that was tried and tries another, starting with the member itself.
+func tryNextFeeder(m *Machine, o *origin) {
 	s, alive := &o.seek, m.routes.alive
 	if tried := s.peer; tried != nil {
 		o.feeders, s.peer = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == tried }), nil
-		if changeFollows(m, tried); s.tries > len(alive) {
+		if bumpFollowVersion(m, tried); s.tries > len(alive) {
 			s.at = m.now.Mono + seekBackoff
 			return
 		}

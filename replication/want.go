@@ -8,11 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Want is a condition that a caller waits for and that depends on other members. All fields
-// that are set must hold. The zero Want always holds.
+// Want is a wait condition that depends on other members: a write concern (Held, Copies), a freshness bound for a read (Fresh),
+// or both. All fields that are set must hold. The zero Want always holds.
 type Want struct {
-	// Held must be durable at Copies locations, including this one, or at every member if
-	// Copies is Everywhere.
+	// Held names the entries that must be durable at Copies locations, including this one, or at every member if Copies is Everywhere.
 	Held   clock.Vector
 	Copies int
 	// Fresh requires that everything that was durable at a member AgeMs ago is applied here.
@@ -55,10 +54,10 @@ type wants struct {
 }
 
 type pendingWant struct {
-	id    uint64
-	after int64        // for Want.Now: only answers to heartbeats from this time on count
-	whole clock.Vector // for Want.Whole: what the members had; nil until all have answered
-	upTo  clock.Time   // the same for members that report a time instead of a vector
+	id             uint64
+	after          int64        // for Want.Now: only answers to heartbeats from this time on count
+	requiredVector clock.Vector // for Want.Whole: what the members had; nil until all have answered
+	requiredTime   clock.Time   // the same for members that report a time instead of a vector
 	Want
 }
 
@@ -124,15 +123,16 @@ func (m *Machine) meetWants() {
 	m.wants.list = unmet
 }
 
-// lacking returns the members that a want waits for. If stopAtFirst is true, it may stop after finding one.
+// lacking returns the members that a want waits for, judging by their progress reports (origin.said). If stopAtFirst is true,
+// it may stop after finding one.
 func (m *Machine) lacking(w *pendingWant, stopAtFirst bool) []Lack {
 	var out []Lack
 	if w.Fresh {
-		if out = w.stale(m, stopAtFirst); stopAtFirst && len(out) > 0 {
+		if out = w.staleMembers(m, stopAtFirst); stopAtFirst && len(out) > 0 {
 			return out
 		}
 	}
-	if len(w.Held) == 0 || w.Copies == Everywhere && m.covered(&claim{vector: m.assess.stable}, w.Held) {
+	if len(w.Held) == 0 || w.Copies == Everywhere && m.claimCovers(&claim{vector: m.assess.stable}, w.Held) {
 		return out
 	}
 	if stopAtFirst && w.Copies == Everywhere {
@@ -144,7 +144,7 @@ func (m *Machine) lacking(w *pendingWant, stopAtFirst bool) []Lack {
 		switch {
 		case !counted(o) || o.id == m.cfg.Self:
 		case w.Copies != Everywhere && o.state == member.Evicting: // the location may have rejoined without that disk
-		case w.Copies == Everywhere && m.covered(&o.said.counted, w.Held), w.Copies != Everywhere && (m.covered(&o.said.newest, w.Held) || neighbourHolds(m, o, w.Held)):
+		case w.Copies == Everywhere && m.claimCovers(&o.said.counted, w.Held), w.Copies != Everywhere && (m.claimCovers(&o.said.newest, w.Held) || neighbourCovers(m, o, w.Held)):
 			copies++
 		default:
 			out = append(out, Lack{o.id, -1})
@@ -162,8 +162,8 @@ func (m *Machine) lacking(w *pendingWant, stopAtFirst bool) []Lack {
 // appliesTo reports whether Fresh applies to a member.
 func (w *Want) appliesTo(o clock.Origin) bool { return len(w.Of) == 0 || slices.Contains(w.Of, o) }
 
-// stale returns the members whose logs are not as fresh as the want requires. If stopAtFirst is true, it may stop after finding one.
-func (w *pendingWant) stale(m *Machine, stopAtFirst bool) (out []Lack) {
+// staleMembers returns the members whose logs are not as fresh as the want requires. If stopAtFirst is true, it may stop after finding one.
+func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 	for _, id := range w.Of {
 		if o := m.known(id); o == nil || !counted(o) {
 			out = append(out, Lack{id, -1}) // the member cannot answer
@@ -184,48 +184,48 @@ func (w *pendingWant) stale(m *Machine, stopAtFirst bool) (out []Lack) {
 		}
 	}
 	if w.Whole && len(out) == 0 {
-		return w.partial(m)
+		return w.firstIncompleteLog(m)
 	}
 	return out
 }
 
-// partial checks that everything which the members had when they answered is applied here.
-// Later entries do not count, or a wait for a busy member would never end.
-func (w *pendingWant) partial(m *Machine) []Lack {
-	if w.whole == nil {
-		w.whole = clock.Vector{}
+// firstIncompleteLog returns a log that lacks entries here which the members had when they answered, or nil. Later entries do
+// not count, or a wait for a busy member would never end.
+func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
+	if w.requiredVector == nil {
+		w.requiredVector = clock.Vector{}
 		for _, o := range m.origins {
 			if counted(o) && o.id != m.cfg.Self && w.appliesTo(o.id) {
-				w.whole = w.whole.Max(o.said.newest.vector)
-				w.upTo = max(w.upTo, o.said.newest.newest)
+				w.requiredVector = w.requiredVector.Max(o.said.newest.vector)
+				w.requiredTime = max(w.requiredTime, o.said.newest.newest)
 			}
 		}
 	}
-	if row, found := m.missing(m.progress.Vector, w.whole); found {
+	if row, found := m.missing(m.progress.Vector, w.requiredVector); found {
 		return []Lack{{row.Origin, -1}}
 	}
 	for _, o := range m.origins {
-		if w.upTo > 0 && counted(o) && o.id != m.cfg.Self && completeThrough(m, o) < w.upTo {
+		if w.requiredTime > 0 && counted(o) && o.id != m.cfg.Self && completeThrough(m, o) < w.requiredTime {
 			return []Lack{{o.id, -1}}
 		}
 	}
 	return nil
 }
 
-// covered reports whether the author of a claim (a member's report of its progress) has all of w.
-func (m *Machine) covered(c *claim, w clock.Vector) bool {
-	return !slices.ContainsFunc(w, func(row clock.Row) bool { return !m.holds(c, row) })
+// claimCovers reports whether the author of a claim (a member's report of its progress) has all of w.
+func (m *Machine) claimCovers(c *claim, w clock.Vector) bool {
+	return !slices.ContainsFunc(w, func(row clock.Row) bool { return !m.claimHasEntry(c, row) })
 }
 
-// holds reports whether the author of a claim has an entry. Vectors omit closed logs, but a
+// claimHasEntry reports whether the author of a claim has an entry. Vectors omit closed logs, but a
 // member has all of such a log only if it has the entry that closed it. A log is closed when
 // its writer has left or was evicted, which other members may not know yet.
-func (m *Machine) holds(c *claim, row clock.Row) bool {
+func (m *Machine) claimHasEntry(c *claim, row clock.Row) bool {
 	if claimed(m, c, row.Origin) >= row.Time {
 		return true
 	}
 	mem, _ := m.progress.Members.ByOrigin(row.Origin)
-	return mem.State == member.Closed && row.Time <= mem.End && m.holds(c, clock.Row{Origin: mem.Closed.Origin, Time: mem.Closed.Time})
+	return mem.State == member.Closed && row.Time <= mem.End && m.claimHasEntry(c, clock.Row{Origin: mem.Closed.Origin, Time: mem.Closed.Time})
 }
 
 // freshness tracks the local time as of which another member's log is complete here. It
@@ -260,7 +260,7 @@ func (f *freshness) applied(at clock.Time) {
 	}
 }
 
-// within compares strictly because the clock has millisecond resolution.
+// within reports whether the local copy of the log is less than age old. It compares strictly because the clock has millisecond resolution.
 func (f *freshness) within(now, age int64) bool { return f.known && now-f.at < age }
 
 // since reports whether the log is complete as of a heartbeat sent at or after the given time.

@@ -35,7 +35,7 @@ func binaryKind(head []byte) string {
 // IsBinary reports whether an input begins like an archive or another binary format, even one that contains legible text.
 func IsBinary(head []byte) bool {
 	head = head[:min(len(head), headSize)]
-	return binaryKind(head) != "" || unreadableBinary(head, "") != nil
+	return binaryKind(head) != "" || unsupportedFormatError(head, "") != nil
 }
 
 // openBinary opens an input whose first bytes show a container or a format that is not text. It leaves text to the caller.
@@ -54,7 +54,7 @@ func (r *Reader) openBinary(head []byte, in Input, o Options) (isBinary bool, er
 	case Parquet:
 		return true, r.openParquet(in, o)
 	}
-	if err := unreadableBinary(head, in.Name); err != nil {
+	if err := unsupportedFormatError(head, in.Name); err != nil {
 		return true, err
 	}
 	switch {
@@ -68,8 +68,8 @@ func (r *Reader) openBinary(head []byte, in Input, o Options) (isBinary bool, er
 	return false, nil
 }
 
-// unreadableBinary returns the error for a known binary format that is not supported.
-func unreadableBinary(head []byte, name string) error {
+// unsupportedFormatError returns the error for a known binary format that is not supported.
+func unsupportedFormatError(head []byte, name string) error {
 	const unpack = "the input is %s, which can't be read: unpack it, or pack the data file with gzip, zstd or zip"
 	switch text := string(head); {
 	case strings.HasPrefix(text, "\xd0\xcf\x11\xe0") && strings.HasSuffix(strings.ToLower(name), ".xlsx"):
@@ -92,8 +92,8 @@ func unreadableBinary(head []byte, name string) error {
 	return nil
 }
 
-// checkFor refuses the options that a format with types of its own would ignore.
-func (o *Options) checkFor(format string, allowed ...string) error {
+// checkApplicable refuses the options that a format with types of its own would ignore.
+func (o *Options) checkApplicable(format string, allowed ...string) error {
 	if o.Format != "" && o.Format != format {
 		return fmt.Errorf("--format %s: the input is %s; leave the option out", o.Format, format)
 	}

@@ -24,7 +24,7 @@ type bodyReader struct {
 	rows    int
 	gap     bool    // an empty record was read since the last row
 	blanks  lineRun // empty lines of a table with one column, which are rows if a value follows
-	waiting *record // the record that follows the blanks
+	pending *record // the record that follows the blanks
 	empty   record
 	skipped struct{ empty, headers lineRun }
 	footer  lineRun // the trailing rows that resemble totals and notes
@@ -40,7 +40,7 @@ func (l *lineRun) add(line int) {
 }
 
 func (b *bodyReader) next() (*record, error) {
-	for b.waiting == nil {
+	for b.pending == nil {
 		rec, err := b.source.next()
 		if errors.Is(err, io.EOF) && b.blanks.count > 0 {
 			b.skipped.empty = b.blanks
@@ -48,8 +48,8 @@ func (b *bodyReader) next() (*record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if rec.problem != nil || !b.skip(rec) {
-			b.waiting, b.gap = rec, false
+		if rec.err != nil || !b.skip(rec) {
+			b.pending, b.gap = rec, false
 		}
 	}
 	b.rows++
@@ -59,8 +59,8 @@ func (b *bodyReader) next() (*record, error) {
 		b.blanks = lineRun{b.blanks.first + 1, b.blanks.count - 1}
 		return &b.empty, nil
 	}
-	rec := b.waiting
-	b.waiting = nil
+	rec := b.pending
+	b.pending = nil
 	return rec, nil
 }
 
@@ -80,7 +80,7 @@ func (b *bodyReader) skip(rec *record) bool {
 			b.skipped.empty.add(rec.line)
 		}
 		return true
-	case b.rows == 0 && isRule(rec.fields):
+	case b.rows == 0 && isHorizontalRule(rec.fields):
 		b.skipped.empty.add(rec.line)
 		return true
 	case b.repeatsHeader(rec.fields):
@@ -99,8 +99,8 @@ func (b *bodyReader) skip(rec *record) bool {
 
 func isEmptyField(f field) bool { return len(trimBlanks(f.text)) == 0 }
 
-// isRule recognizes the dashes that Markdown and SQL shells put below a header.
-func isRule(fields []field) bool {
+// isHorizontalRule recognizes the dashes that Markdown and SQL shells put below a header.
+func isHorizontalRule(fields []field) bool {
 	dashes := 0
 	for _, f := range fields {
 		if text := trimBlanks(f.text); f.quoted || len(text) == 1 || len(bytes.Trim(text, "-:")) > 0 {
@@ -141,7 +141,7 @@ func isTotal(fields []field) bool {
 	numbers := 0
 	for _, f := range fields[1:] {
 		if text := trimBlanks(f.text); len(text) > 0 {
-			if kind := classify(text); !numberKinds.has(kind) && kind != decorated { // decorated: with a currency or a unit
+			if kind := classify(text); !numberKinds.has(kind) && kind != decoratedNumber { // decorated: with a currency or a unit
 				return false
 			}
 			numbers++
@@ -162,7 +162,7 @@ var totalLabels = []string{"total", "totals", "grand total", "sum", "summe", "ge
 // isNote recognizes a sentence in the first column of a record that has nothing else.
 func isNote(fields []field) bool {
 	text := trimBlanks(fields[0].text)
-	return bytes.ContainsAny(text, " :") && classify(text) == word &&
+	return bytes.ContainsAny(text, " :") && classify(text) == otherText &&
 		!slices.ContainsFunc(fields[1:], func(f field) bool { return !isEmptyField(f) })
 }
 

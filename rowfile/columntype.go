@@ -61,7 +61,7 @@ func (s *csvSource) appendValue(out []byte, c *column, f field) ([]byte, error) 
 		}
 		return nil, s.tally.dates.formatError(c.name, text)
 	case t.name == Boolean:
-		if truth := boolean(text); truth != "" {
+		if truth := booleanJSON(text); truth != "" {
 			return append(out, truth...), nil
 		}
 	case t.name == Mixed && len(text) < len(f.text), !t.strict && quotingOf(f, s.tally.delimiter) > t.quoting:

@@ -56,8 +56,8 @@ func (m markedInput) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// expansion limits the output of a decoder.
-type expansion struct {
+// limitedDecoder limits the output of a decoder.
+type limitedDecoder struct {
 	decoder io.Reader
 	what    string // the subject of messages
 	options *Options
@@ -65,7 +65,7 @@ type expansion struct {
 	err     error
 }
 
-func (e *expansion) Read(p []byte) (n int, err error) {
+func (e *limitedDecoder) Read(p []byte) (n int, err error) {
 	if e.err != nil {
 		return 0, e.err
 	}
@@ -98,7 +98,7 @@ func decodingError(what string, err error) error {
 // decompress returns a reader of the decompressed input. It needs no Close,
 // because a zstd decoder without concurrency starts no goroutines.
 func decompress(compression string, in io.Reader, o *Options) (io.Reader, error) {
-	e := &expansion{what: "the " + compression + " file", options: o}
+	e := &limitedDecoder{what: "the " + compression + " file", options: o}
 	var err error
 	if compression == "gzip" {
 		e.decoder, err = gzip.NewReader(markedInput{in})

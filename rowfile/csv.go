@@ -12,29 +12,29 @@ import (
 // column is one column of a CSV input.
 type column struct {
 	name          string // empty for a column that is left out
-	member        []byte // the name as JSON, with its colon
+	jsonKey       []byte // the name as JSON, with its colon
 	kind          columnType
 	prefix        string
 	generatedName bool   // the header has no name for it; its empty fields are left out
-	announced     bool   // the warning about its name was given
-	topic         string // the topic of the last warning about it
+	nameWarned    bool   // the warning about its name was given
+	warningTopic  string // the topic of the last warning about it
 }
 
 // csvSource turns the records of a CSV input into documents.
 type csvSource struct {
-	r       *Reader
-	o       Options
-	body    *bodyReader
-	columns []column
-	key     int // index of the column that Options.Key names, else -1
-	id      int // index of a column _id that stands for the _key, else -1
+	r         *Reader
+	o         Options
+	body      *bodyReader
+	columns   []column
+	keyColumn int // index of the column that Options.Key names, else -1
+	idColumn  int // index of a column _id that stands for the _key, else -1
 
-	tally        tableTally
-	partial      bool // the types come from the beginning of the input, and the tally continues with the rows
-	headerQuoted bool
-	warnings     int // the number of warnings about columns
-	ended        bool
-	out          []byte
+	tally           tableTally // counts the kinds of values in each column, for type inference
+	typesFromSample bool       // the types come from the beginning of the input, and the tally continues with the rows
+	headerQuoted    bool
+	warnings        int // the number of warnings about columns
+	ended           bool
+	out             []byte
 }
 
 func (s *csvSource) Next() (Row, error) {
@@ -46,18 +46,18 @@ func (s *csvSource) Next() (Row, error) {
 		}
 		return Row{}, err
 	}
-	if s.partial && rec.line > s.tally.lastLine {
+	if s.typesFromSample && rec.line > s.tally.lastLine {
 		s.tally.add(rec)
 	}
-	row := Row{Line: rec.line, Sum: rec.sum()}
+	row := Row{Line: rec.line, Sum: rec.hash()}
 	if row.Document, row.Err = s.document(rec); row.Err != nil && rec.lastLine > rec.line {
 		row.Err = fmt.Errorf("%w; the row goes to line %d, because of a quote", row.Err, rec.lastLine)
 	}
 	return row, nil
 }
 
-// sum hashes the fields of the record.
-func (r *record) sum() uint64 {
+// hash hashes the fields of the record.
+func (r *record) hash() uint64 {
 	sum := uint64(fnvOffset)
 	for _, f := range r.fields {
 		sum = (addToSum(sum, f.text) ^ 0xff) * fnvPrime // 0xff never occurs in UTF-8
@@ -67,16 +67,16 @@ func (r *record) sum() uint64 {
 
 // check returns the reason why a record cannot become a document.
 func (s *csvSource) check(rec *record) error {
-	if encoding, ok := rec.problem.(encodingError); ok && len(rec.fields) == len(s.columns) {
+	if encoding, ok := rec.err.(encodingError); ok && len(rec.fields) == len(s.columns) {
 		if at := slices.IndexFunc(rec.fields, func(f field) bool { return !utf8.Valid(f.text) }); at >= 0 && s.columns[at].name != "" {
-			return fmt.Errorf("field %q %w", s.columns[at].name, encoding.predicate)
+			return fmt.Errorf("field %q %w", s.columns[at].name, encoding.cause)
 		}
 	}
-	if rec.problem != nil || len(rec.fields) == len(s.columns) {
-		return rec.problem
+	if rec.err != nil || len(rec.fields) == len(s.columns) {
+		return rec.err
 	}
 	err := fmt.Errorf("the row has %d fields, want %d", len(rec.fields), len(s.columns))
-	switch hint := otherDelimiter(rec.fields); {
+	switch hint := delimiterHint(rec.fields); {
 	case hint != "" && s.o.Delimiter == 0 && len(rec.fields) < len(s.columns):
 		return fmt.Errorf("%w; %s", err, hint)
 	case len(rec.fields) == 1 && bytes.HasPrefix(rec.fields[0].text, []byte("```")):
@@ -94,8 +94,8 @@ func (s *csvSource) document(rec *record) (_ []byte, err error) {
 		return nil, err
 	}
 	out := append(s.out[:0], '{')
-	if s.key >= 0 && s.o.Key != "_key" {
-		f := rec.fields[s.key]
+	if s.keyColumn >= 0 && s.o.Key != "_key" {
+		f := rec.fields[s.keyColumn]
 		if f.null || len(f.text) == 0 {
 			return nil, fmt.Errorf("field %q is empty and can't be the key", s.o.Key)
 		}
@@ -110,14 +110,14 @@ func (s *csvSource) document(rec *record) (_ []byte, err error) {
 			out = append(out, ',')
 		}
 		switch {
-		case i == s.id && !f.null && len(f.text) > 0 && bytes.IndexByte(f.text, '/') < 0:
+		case i == s.idColumn && !f.null && len(f.text) > 0 && bytes.IndexByte(f.text, '/') < 0:
 			out = appendString(append(out, `"_key":`...), withoutObjectID(f.text))
 		case f.null:
-			out = append(append(out, c.member...), "null"...)
+			out = append(append(out, c.jsonKey...), "null"...)
 		case c.prefix != "":
-			out = AppendString(append(out, c.member...), c.prefix+string(f.text))
+			out = AppendString(append(out, c.jsonKey...), c.prefix+string(f.text))
 		default:
-			if out, err = s.appendValue(append(out, c.member...), c, f); err != nil {
+			if out, err = s.appendValue(append(out, c.jsonKey...), c, f); err != nil {
 				return nil, err
 			}
 		}

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// streamSample is how many bytes of a non-seekable input are used to infer
+	// streamSampleBytes is how many bytes of a non-seekable input are used to infer
 	// the types of its columns.
-	streamSample = 8 << 20
-	// dialectSample is how many bytes of any other input are used to detect its
+	streamSampleBytes = 8 << 20
+	// dialectSampleBytes is how many bytes of any other input are used to detect its
 	// delimiter and header.
-	dialectSample = 1 << 20
+	dialectSampleBytes = 1 << 20
 )
 
 // openCSV finds the dialect, the header and the types of the columns, and leaves the input at its first row.
 func (r *Reader) openCSV(in *textInput, o Options) error {
-	s := &csvSource{r: r, o: o, key: -1, id: -1}
+	s := &csvSource{r: r, o: o, keyColumn: -1, idColumn: -1}
 	if err := s.parseOptions(); err != nil {
 		return err
 	}
@@ -30,15 +30,15 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 	if o.Above != nil {
 		in.skipTo(top + *o.Above)
 	}
-	size := dialectSample
+	size := dialectSampleBytes
 	if !in.rereadable {
-		size = streamSample
+		size = streamSampleBytes
 	}
 	text := in.peek(size)
-	truncated := len(text) == size || !in.final()
+	truncated := len(text) == size || !in.reachedEOF()
 	found, otherDelimiter := sniff(text, in.line, truncated, in.name, s.o)
 	if found.err != nil {
-		if in.err != nil && !in.final() {
+		if in.err != nil && !in.reachedEOF() {
 			return in.err
 		}
 		return found.err
@@ -53,7 +53,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 		r.detected.HeaderLine = found.records[found.header.above].line
 		r.detected.LinesAboveHeader, r.detected.LinesAboveRows = r.detected.HeaderLine-top, firstLine-top
 	}
-	if !endsWithReturn(text) {
+	if !usesBareCR(text) {
 		found.width = len(names)
 	}
 	openBody := func(w *window) *bodyReader {
@@ -61,7 +61,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 		return &bodyReader{source: newRecordReader(w, found.dialect, in.charset), names: names, allQuoted: s.headerQuoted && found.header.rows > 0}
 	}
 	s.warnOfHeader(found, otherDelimiter)
-	s.tally.columns, s.tally.delimiter, s.partial = make([]columnTally, len(names)), found.delimiter, truncated && !in.rereadable
+	s.tally.columns, s.tally.delimiter, s.typesFromSample = make([]columnTally, len(names)), found.delimiter, truncated && !in.rereadable
 	scanned := windowOf(text, in.line)
 	if truncated && in.rereadable {
 		if scanned, err = in.reread(); err != nil {
@@ -130,16 +130,16 @@ func (s *csvSource) nameColumns(found *sample, c *charset) (names []string, err 
 		if name == "" && len(s.o.Columns) == 0 {
 			final[i] = generatedName(i, taken)
 		}
-		s.columns = append(s.columns, column{name: final[i], member: append(AppendString(nil, final[i]), ':'), prefix: s.o.Prefix[name], generatedName: final[i] != name})
+		s.columns = append(s.columns, column{name: final[i], jsonKey: append(AppendString(nil, final[i]), ':'), prefix: s.o.Prefix[name], generatedName: final[i] != name})
 	}
 	if s.o.Key != "" {
-		if s.key = slices.Index(final, s.o.Key); s.key < 0 {
+		if s.keyColumn = slices.Index(final, s.o.Key); s.keyColumn < 0 {
 			return nil, fmt.Errorf("there is no column %q for the key", s.o.Key)
 		}
 	} else if !taken["_key"] {
-		s.id = slices.Index(names, "_id")
+		s.idColumn = slices.Index(names, "_id")
 	}
-	if s.key >= 0 && s.o.Key != "_key" && taken["_key"] {
+	if s.keyColumn >= 0 && s.o.Key != "_key" && taken["_key"] {
 		return nil, fmt.Errorf("there is a column _key already, so column %q can't be the key", s.o.Key)
 	}
 	s.r.warnOfUnusedPrefixes(s.o, final)
@@ -165,7 +165,7 @@ func (s *csvSource) scan(body *bodyReader) error {
 			}
 			return err
 		}
-		if rec.terminated || !s.partial {
+		if rec.terminated || !s.typesFromSample {
 			s.tally.add(rec)
 		}
 	}
@@ -186,18 +186,18 @@ func (s *csvSource) chooseTypes() error {
 		c.kind, hasDates = chosen.kind, hasDates || chosen.kind.name == Date
 		s.warnOfColumn(i, p, chosen)
 		reported := c.kind.name
-		if reported == Mixed && !p.any(plainKinds) && (inf.option == 0 || !p.any(numberKinds)) {
+		if reported == Mixed && !p.hasAny(jsonNumberKinds) && (inf.decimalOption == 0 || !p.hasAny(numberKinds)) {
 			reported = Text
 		} else if reported == DecimalComma {
-			signs |= sureComma
-		} else if reported == Number && p.any(needsPoint|ambiguous) {
-			signs |= surePoint
+			signs |= hasDecimalComma
+		} else if reported == Number && p.hasAny(needsPoint|ambiguousKinds) {
+			signs |= hasDecimalPoint
 		}
 		if !c.generatedName || p.total > 0 {
 			d.Columns = append(d.Columns, Column{c.name, reported})
 		}
 	}
-	if sign := signOf(signs, surePoint, sureComma); s.o.Decimal != "" || sign == 0 {
+	if sign := decimalSignOf(signs, hasDecimalPoint, hasDecimalComma); s.o.Decimal != "" || sign == 0 {
 		d.Decimal = s.o.Decimal
 	} else {
 		d.Decimal = string(rune(sign))
@@ -217,7 +217,7 @@ func (s *csvSource) checkDates(hasDates bool, profiles []profile) error {
 		return nil
 	}
 	for i, p := range profiles {
-		if p.any(1 << localDate) {
+		if p.hasAny(1 << localDate) {
 			return fmt.Errorf("--date-format %q fits no column: column %q has %s", s.o.DateFormat, s.columns[i].name, p.first(1<<localDate))
 		}
 	}

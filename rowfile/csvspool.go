@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 )
 
-// spoolMemory is how many bytes of rows a Spool keeps in memory before it moves them to a temporary file.
-const spoolMemory = 1 << 20
+// maxSpoolMemory is how many bytes of rows a Spool keeps in memory before it moves them to a temporary file.
+const maxSpoolMemory = 1 << 20
 
 // Spool keeps rows that can be read only once until their survey (the search for their columns) is complete. The caller must call Close.
 type Spool struct {
@@ -28,7 +28,7 @@ func (s *Spool) Add(row []byte) (err error) {
 	if err := s.Survey.Add(row); err != nil {
 		return err
 	}
-	if s.tail = append(binary.AppendUvarint(s.tail, uint64(len(row))), row...); len(s.tail) < spoolMemory {
+	if s.tail = append(binary.AppendUvarint(s.tail, uint64(len(row))), row...); len(s.tail) < maxSpoolMemory {
 		return nil
 	}
 	if s.file == nil {

@@ -30,32 +30,32 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	case h.rows == 2:
 		r.warnf("lines %d and %d are read as one header; --skip-lines %d takes the names from line %[1]d alone", line, found.records[h.above+1].line, r.detected.LinesAboveHeader)
 	case h.above > 0:
-		r.warnf("line %d has the names of the columns; --skip-lines %d takes them from line %d", line, found.records[0].line-found.top, found.records[0].line)
+		r.warnf("line %d has the names of the columns; --skip-lines %d takes them from line %d", line, found.records[0].line-found.firstLine, found.records[0].line)
 	case slices.ContainsFunc(names, func(name string) bool { return IsNumber(name) && !isYear(name) }):
 		r.warnf("line %d is taken for the names of the columns, though it has numbers; if it is a row, name the columns with --columns", line)
 	case len(bodyCells) > 0 && slices.ContainsFunc(names, timeOfDay.MatchString) && slices.ContainsFunc(bodyCells[0], timeOfDay.MatchString):
 		r.warnf("line %d is taken for the names of the columns, though it has a time of day; if it is a row, name the columns with --columns; --columns line --delimiter tab reads a log by lines", line)
 	case len(names) == 1 && s.o.Delimiter == 0 && strings.ContainsAny(names[0], " :"):
 		r.warnf("line %d has no comma, semicolon, tab or |, so there is one column, %.60q; --delimiter names another delimiter, and --skip-lines passes over titles", line, s.columns[0].name)
-	case len(bodyCells) > 2 && filled(bodyCells[0]) > 0 && !slices.ContainsFunc(bodyCells[0], beginsWithDigit) && 2*wordsAboveDigits(bodyCells) > filled(bodyCells[0]):
+	case len(bodyCells) > 2 && countNonBlank(bodyCells[0]) > 0 && !slices.ContainsFunc(bodyCells[0], beginsWithDigit) && 2*wordsAboveDigits(bodyCells) > countNonBlank(bodyCells[0]):
 		r.warnf("line %d has words where the lines below have numbers; if it holds units or more names, remove it", found.body()[0].line)
 	}
 }
 
 // warnOfColumn issues the warning about a column, once per topic.
-func (s *csvSource) warnOfColumn(index int, p profile, chosen choice) {
+func (s *csvSource) warnOfColumn(index int, p profile, chosen typeChoice) {
 	c := &s.columns[index]
-	if c.generatedName && p.total > 0 && !c.announced {
-		c.announced = true
+	if c.generatedName && p.total > 0 && !c.nameWarned {
+		c.nameWarned = true
 		s.warnColumnf("column %d has values but no name, and is called %q; name it in the header, or leave it out with an empty name in --columns", index+1, c.name)
 	}
-	if c.name == "_id" && p.total > 0 && !c.announced && s.o.Key != "_id" && !slices.ContainsFunc(s.columns, func(c column) bool { return c.name == "_key" }) {
-		if c.announced = true; s.id < 0 || strings.Contains(p.first(^kindSet(0)).text, "/") {
-			s.warnColumnf("%s", lostID)
+	if c.name == "_id" && p.total > 0 && !c.nameWarned && s.o.Key != "_id" && !slices.ContainsFunc(s.columns, func(c column) bool { return c.name == "_key" }) {
+		if c.nameWarned = true; s.idColumn < 0 || strings.Contains(p.first(^kindSet(0)).text, "/") {
+			s.warnColumnf("%s", droppedIDWarning)
 		}
 	}
-	if chosen.warning != "" && chosen.topic != c.topic {
-		c.topic = chosen.topic
+	if chosen.warning != "" && chosen.topic != c.warningTopic {
+		c.warningTopic = chosen.topic
 		s.warnColumnf("%s", chosen.warning)
 	}
 }
@@ -70,7 +70,7 @@ func (s *csvSource) warnColumnf(format string, args ...any) {
 
 // warnAtEnd reports the skipped lines, and the findings in the rest of a stream.
 func (s *csvSource) warnAtEnd() {
-	if s.partial {
+	if s.typesFromSample {
 		s.warnOfLateValues()
 	}
 	s.body.warnOfSkipped(s.r)
@@ -114,10 +114,10 @@ func (s *csvSource) warnOfLateValues() {
 		case assumed.decimal == actual.decimal && assumed.quoting == actual.quoting && (assumed.name == actual.name || isNumeric(assumed) && isNumeric(actual)):
 			s.warnOfColumn(i, p, chosen)
 		default:
-			s.warnOfColumn(i, p, choice{})
+			s.warnOfColumn(i, p, typeChoice{})
 			late := slices.MaxFunc(append(p.groups, valueGroup{}), func(a, b valueGroup) int { return cmp.Compare(a.first.line, b.first.line) })
 			s.r.warnf("column %q was read as %s by the first %d MiB of the input, but later values, as %s, make it %s; import from a file, or give its type with --types",
-				c.name, assumed.name, streamSample>>20, late.first, actual.name)
+				c.name, assumed.name, streamSampleBytes>>20, late.first, actual.name)
 		}
 	}
 }

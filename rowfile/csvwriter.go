@@ -195,7 +195,7 @@ func appendCSVField(dst []byte, text string, quoted bool) []byte {
 // resemblesScalar reports whether the reader could take the unquoted text for a number or a boolean.
 func resemblesScalar(text string) bool {
 	trimmed := trimBlanks([]byte(text))
-	return len(trimmed) > 0 && (numberKinds | 1<<truthValue).has(classify(trimmed))
+	return len(trimmed) > 0 && (numberKinds | 1<<booleanLiteral).has(classify(trimmed))
 }
 
 // startsFormula disregards apostrophes, so that escaping can be undone, and spaces, which some spreadsheets trim.

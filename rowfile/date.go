@@ -11,8 +11,8 @@ import (
 type dateFormat struct {
 	text      string
 	layouts   []string // of package time: the format, and the format with a time of day if it has none
-	timed     bool
-	zoned     bool
+	hasTime   bool
+	hasZone   bool
 	shortYear bool
 	compact   bool // its dates are digits alone, as numbers are
 }
@@ -58,8 +58,8 @@ func parseDateFormat(text string) (*dateFormat, error) {
 	if seen['y'] != 1 || seen['m'] != 1 || seen['d'] != 1 {
 		return nil, errDateFormat
 	}
-	f.layouts, f.timed, f.zoned = []string{layout.String()}, seen['h'] > 0, seen['z'] > 0
-	if !f.timed {
+	f.layouts, f.hasTime, f.hasZone = []string{layout.String()}, seen['h'] > 0, seen['z'] > 0
+	if !f.hasTime {
 		for _, clock := range []string{" 15:04:05", " 15:04", " 3:04:05 PM", " 3:04 PM"} {
 			f.layouts = append(f.layouts, layout.String()+clock)
 		}
@@ -87,15 +87,15 @@ func dateToken(format string) (token, layout string) {
 // appendISO appends a date as a JSON string in ISO 8601, with a time and a zone only if the text has them.
 func (f *dateFormat) appendISO(out, text []byte) ([]byte, bool) {
 	layouts := f.layouts[:1]
-	if !f.timed && bytes.IndexByte(text, ':') >= 0 {
+	if !f.hasTime && bytes.IndexByte(text, ':') >= 0 {
 		layouts = f.layouts[1:]
 	}
 	for _, layout := range layouts {
 		if t, err := time.Parse(layout, string(text)); err == nil && (!f.compact || len(text) >= len(layout)) {
 			iso := time.DateOnly
-			if f.zoned {
+			if f.hasZone {
 				iso = time.RFC3339Nano
-			} else if f.timed || layout != f.layouts[0] {
+			} else if f.hasTime || layout != f.layouts[0] {
 				iso = "2006-01-02T15:04:05.999999999"
 			}
 			return append(t.AppendFormat(append(out, '"'), iso), '"'), true
@@ -104,9 +104,9 @@ func (f *dateFormat) appendISO(out, text []byte) ([]byte, bool) {
 	return out, false
 }
 
-// fits reports whether a text of the given kind is a date in this format.
-func (f *dateFormat) fits(text []byte, kind valueKind) bool {
-	if numberKinds.has(kind) != f.compact && kind != code || len(text) > 60 || !bytes.ContainsAny(text, "0123456789") {
+// matches reports whether a text of the given kind is a date in this format.
+func (f *dateFormat) matches(text []byte, kind valueKind) bool {
+	if numberKinds.has(kind) != f.compact && kind != digitCode || len(text) > 60 || !bytes.ContainsAny(text, "0123456789") {
 		return false
 	}
 	var buf [64]byte

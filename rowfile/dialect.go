@@ -13,19 +13,19 @@ import (
 // sample is the beginning of an input, read in one dialect.
 type sample struct {
 	dialect
-	top     int // the line in which the text begins
-	records []record
-	cells   [][]string // the fields of the records, unquoted ones trimmed
-	header  header
-	err     error // why there is no header
-	fitting int   // records from the header on that have its width
+	firstLine         int // the line in which the text begins
+	records           []record
+	cells             [][]string // the fields of the records, unquoted ones trimmed
+	header            header
+	err               error // why there is no header
+	wellFormedRecords int   // records from the header on that have its width
 }
 
 // readSample reads the first records of a text that begins in the given line.
 // truncated means that the input continues after the text.
 func readSample(text []byte, line int, truncated bool, d dialect, o Options) *sample {
-	s := &sample{dialect: d, top: line}
-	for in := newRecordReader(windowOf(text, line), d, nil); len(s.records) < headerRecords; {
+	s := &sample{dialect: d, firstLine: line}
+	for in := newRecordReader(windowOf(text, line), d, nil); len(s.records) < maxHeaderScanRecords; {
 		rec, err := in.next()
 		if err != nil || truncated && !rec.terminated && len(s.records) > 0 {
 			if errors.As(err, &syntaxError{}) {
@@ -39,7 +39,7 @@ func readSample(text []byte, line int, truncated bool, d dialect, o Options) *sa
 				cells[i] = string(trimBlanks(f.text))
 			}
 		}
-		if len(s.records) > 0 || filled(cells) > 0 || len(o.Columns) > 0 { // any number of empty lines may come first
+		if len(s.records) > 0 || countNonBlank(cells) > 0 || len(o.Columns) > 0 { // any number of empty lines may come first
 			s.records, s.cells = append(s.records, rec.clone()), append(s.cells, cells)
 		}
 	}
@@ -52,8 +52,8 @@ func readSample(text []byte, line int, truncated bool, d dialect, o Options) *sa
 		s.findHeader(o.Above != nil)
 	}
 	for _, rec := range s.records[s.header.above:] {
-		if rec.problem == nil && len(rec.fields) == len(s.header.names) {
-			s.fitting++
+		if rec.err == nil && len(rec.fields) == len(s.header.names) {
+			s.wellFormedRecords++
 		}
 	}
 	return s
@@ -66,9 +66,9 @@ func (s *sample) findHeader(useFirstRecord bool) {
 		s.header, s.err = findHeader(s.cells)
 	}
 	if rec := s.records[s.header.above]; s.err != nil {
-		s.err = oneNameError(s.top, rec.line, rec.lastLine, len(rec.fields))
-	} else if rec.problem != nil {
-		s.err = fmt.Errorf("line %d: names of the columns: %w", rec.line, rec.problem)
+		s.err = oneNameError(s.firstLine, rec.line, rec.lastLine, len(rec.fields))
+	} else if rec.err != nil {
+		s.err = fmt.Errorf("line %d: names of the columns: %w", rec.line, rec.err)
 	}
 }
 
@@ -91,7 +91,7 @@ func sniff(text []byte, line int, truncated bool, name string, o Options) (best 
 		d := dialect{delimiter: delimiter, escape: o.Escape, null: o.Null}
 		s := readSample(text, line, truncated, d, o)
 		if d.padded = true; s.mayBePadded() {
-			if padded := readSample(text, line, truncated, d, o); padded.fitting >= s.fitting {
+			if padded := readSample(text, line, truncated, d, o); padded.wellFormedRecords >= s.wellFormedRecords {
 				return padded
 			}
 		}
@@ -107,17 +107,17 @@ func sniff(text []byte, line int, truncated bool, name string, o Options) (best 
 			continue
 		}
 		s := read(delimiter)
-		if len(s.header.names) < 2 || s.fitting == 0 {
+		if len(s.header.names) < 2 || s.wellFormedRecords == 0 {
 			continue
 		}
 		if delimiter != ',' && s.mayBeOneColumn() {
-			if singleColumn := read(','); len(singleColumn.header.names) == 1 && singleColumn.fitting == len(singleColumn.records) {
+			if singleColumn := read(','); len(singleColumn.header.names) == 1 && singleColumn.wellFormedRecords == len(singleColumn.records) {
 				continue
 			}
 		}
-		if best == nil || s.fitting > best.fitting {
+		if best == nil || s.wellFormedRecords > best.wellFormedRecords {
 			best, alternative = s, 0
-		} else if s.fitting == best.fitting {
+		} else if s.wellFormedRecords == best.wellFormedRecords {
 			if alternative = delimiter; len(s.header.names) > len(best.header.names) {
 				best, alternative = s, best.delimiter
 			}
@@ -140,12 +140,12 @@ func (s *sample) mayBeOneColumn() bool {
 	}
 	single := 0
 	for _, cells := range s.cells[above:] {
-		if len(cells) == 1 && filled(cells) == 1 {
+		if len(cells) == 1 && countNonBlank(cells) == 1 {
 			single++
 		}
 	}
-	separated := filled(s.cells[above-1]) == 0 || strings.IndexAny(s.cells[0][0], "#`") == 0
-	return single >= s.fitting || !separated && !isAboveDigits(s.cells[above:])
+	separated := countNonBlank(s.cells[above-1]) == 0 || strings.IndexAny(s.cells[0][0], "#`") == 0
+	return single >= s.wellFormedRecords || !separated && !hasDigitsInNextRow(s.cells[above:])
 }
 
 // mayBePadded reports whether a space follows every delimiter of the header, or every delimiter of the rows. A space before
@@ -187,14 +187,14 @@ func skipSeparatorLine(w *window) byte {
 	return delimiter
 }
 
-// endsWithReturn reports whether the first line of a text ends with CR alone.
-func endsWithReturn(text []byte) bool {
+// usesBareCR reports whether the first line of a text ends with CR alone.
+func usesBareCR(text []byte) bool {
 	at := indexLineEnd(text)
 	return at >= 0 && text[at] == '\r' && afterLineEnd(text, at, true) == at+1
 }
 
-// otherDelimiter returns a hint for a record that seems to use another delimiter.
-func otherDelimiter(fields []field) string {
+// delimiterHint returns a hint for a record that seems to use another delimiter.
+func delimiterHint(fields []field) string {
 	for _, f := range fields {
 		switch at := bytes.IndexAny(f.text, ",;\t|"); {
 		case f.quoted || at < 0:

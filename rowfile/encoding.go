@@ -34,16 +34,16 @@ func openEncoded(in io.Reader, option string) (w *window, encoding string, err e
 	}
 	w.pos += mark
 	if encoding == UTF16LE || encoding == UTF16BE {
-		rest := io.MultiReader(bytes.NewReader(w.rest()), remainder{w})
+		rest := io.MultiReader(bytes.NewReader(w.rest()), unreadInput{w})
 		w = newWindow(transform.NewReader(rest, utf16Decoder{bigEndian: encoding == UTF16BE}))
 	}
 	return w, encoding, nil
 }
 
-// remainder reads the part of a window's input that the window has not read.
-type remainder struct{ w *window }
+// unreadInput reads the part of a window's input that the window has not read.
+type unreadInput struct{ w *window }
 
-func (r remainder) Read(p []byte) (int, error) {
+func (r unreadInput) Read(p []byte) (int, error) {
 	if r.w.err != nil {
 		return 0, r.w.err
 	}

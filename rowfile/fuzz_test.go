@@ -69,7 +69,7 @@ func FuzzRecords(f *testing.F) {
 		in := newRecordReader(newWindow(iotest.OneByteReader(&text)), dialect{delimiter: ',', width: len(want)}, nil)
 		for range 2 {
 			rec, err := in.next()
-			if err != nil || rec.problem != nil || !slices.EqualFunc(rec.fields, want, func(f field, cell string) bool { return string(f.text) == cell }) {
+			if err != nil || rec.err != nil || !slices.EqualFunc(rec.fields, want, func(f field, cell string) bool { return string(f.text) == cell }) {
 				t.Fatalf("%+v, %v", rec, err)
 			}
 		}

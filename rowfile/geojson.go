@@ -32,9 +32,9 @@ func isFeatureCollection(object []byte) bool {
 // skipMembers consumes the members of a FeatureCollection before its features, or those after them and its end.
 func (s *valueSource) skipMembers(first bool) error {
 	for ; ; first = false {
-		if c, _ := s.in.nextToken(); c == '}' && !first {
+		if c, _ := s.in.peekToken(); c == '}' && !first {
 			s.in.pos++
-			s.inOuter = false
+			s.inFeatureCollection = false
 			return nil
 		}
 		if !first {
@@ -42,23 +42,23 @@ func (s *valueSource) skipMembers(first bool) error {
 				return err
 			}
 		}
-		text, _, err := s.value()
+		text, _, err := s.readValue()
 		if err != nil {
 			return err
 		}
 		name, ok := stringOf(text)
 		if !ok {
-			return s.broken(s.in.line, errors.New("a member of the FeatureCollection has no name"))
+			return s.fatalError(s.in.line, errors.New("a member of the FeatureCollection has no name"))
 		}
 		if err := s.expect(':', "after object key"); err != nil {
 			return err
 		}
 		if name == "features" && s.in.rest()[0] == '[' {
 			s.in.pos++
-			s.inArray, s.inOuter, s.started = true, true, false
+			s.inArray, s.inFeatureCollection, s.started = true, true, false
 			return nil
 		}
-		if _, _, err := s.value(); err != nil {
+		if _, _, err := s.readValue(); err != nil {
 			return err
 		}
 		if name == "crs" {

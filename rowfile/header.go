@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// headerRecords is the number of records that findHeader examines.
-const headerRecords = 64
+// maxHeaderScanRecords is the number of records that findHeader examines.
+const maxHeaderScanRecords = 64
 
 var errNoHeader = errors.New("the input is empty: want a record with the names of the columns, or the columns as an option")
 
@@ -22,25 +22,25 @@ type header struct {
 // findHeader finds the names of the columns among the first records of a CSV file or a sheet, whose cells come as texts.
 // An empty line is a record, too. The error says why no record can be trusted to hold the names.
 func findHeader(records [][]string) (header, error) {
-	records = records[:min(len(records), headerRecords)]
-	first := slices.IndexFunc(records, func(cells []string) bool { return filled(cells) > 0 })
+	records = records[:min(len(records), maxHeaderScanRecords)]
+	first := slices.IndexFunc(records, func(cells []string) bool { return countNonBlank(cells) > 0 })
 	if first < 0 {
 		return header{}, errNoHeader
 	}
-	if names := records[first]; len(names) == 2 && isBlank(names[0]) && len(records) > first+1 && filled(records[first+1]) > 0 {
+	if names := records[first]; len(names) == 2 && isBlank(names[0]) && len(records) > first+1 && countNonBlank(records[first+1]) > 0 {
 		return header{above: first, rows: 1, names: names}, nil // an index and one column
 	}
 	width, maxFilled := shapeOf(records)
-	at, plain := first, true // plain titles hold nothing that could be the names of several columns
+	at, onlyTitles := first, true // onlyTitles: no skipped record could hold the names of several columns
 	for ; at < len(records); at++ {
 		cells := records[at]
-		if filled(cells) < 2 || len(cells) != width && strings.HasPrefix(cells[0], "#") {
+		if countNonBlank(cells) < 2 || len(cells) != width && strings.HasPrefix(cells[0], "#") {
 			continue
 		}
-		if len(cells) >= width && 2*filled(cells) > maxFilled {
+		if len(cells) >= width && 2*countNonBlank(cells) > maxFilled {
 			break
 		}
-		plain = false
+		onlyTitles = false
 	}
 	for _, upper := range []int{at - 1, at} {
 		if upper >= first && upper < len(records) && isTwoRowHeader(records[upper:]) {
@@ -48,15 +48,15 @@ func findHeader(records [][]string) (header, error) {
 		}
 	}
 	if at > first && at+1 < len(records) && areNames(records[at]) && len(records[at+1]) <= len(records[at]) {
-		if isAboveDigits(records[at:]) && (plain || !mayBeFirstRow(records[at-1:])) || plain && isTitle(records[first:at], records[at]) {
+		if hasDigitsInNextRow(records[at:]) && (onlyTitles || !mayBeFirstRow(records[at-1:])) || onlyTitles && isTitle(records[first:at], records[at]) {
 			return header{above: at, rows: 1, names: records[at]}, nil
 		}
 	}
-	if at = slices.IndexFunc(records, func(cells []string) bool { return filled(cells) > 1 }); at > first && areNames(records[at]) && isAboveDigits(records[at:]) {
+	if at = slices.IndexFunc(records, func(cells []string) bool { return countNonBlank(cells) > 1 }); at > first && areNames(records[at]) && hasDigitsInNextRow(records[at:]) {
 		return header{above: at, rows: 1, names: records[at]}, nil // few of the columns have names
 	}
 	h := header{above: first, rows: 1, names: records[first]}
-	if len(h.names) > 2 && filled(h.names) == 1 && maxFilled > 1 {
+	if len(h.names) > 2 && countNonBlank(h.names) == 1 && maxFilled > 1 {
 		return h, oneNameError(1, first+1, first+1, len(h.names))
 	}
 	return h, nil
@@ -68,8 +68,8 @@ func oneNameError(top, line, lastLine, width int) error {
 		line, width, lastLine+1-top, line-top)
 }
 
-// filled counts the cells that are not blank.
-func filled(cells []string) (n int) {
+// countNonBlank counts the cells that are not blank.
+func countNonBlank(cells []string) (n int) {
 	for _, cell := range cells {
 		if !isBlank(cell) {
 			n++
@@ -85,7 +85,7 @@ func isBlank(cell string) bool { return strings.Trim(cell, " \t") == "" }
 func shapeOf(records [][]string) (width, maxFilled int) {
 	counts := map[int]int{}
 	for _, cells := range records {
-		if filled(cells) > 1 {
+		if countNonBlank(cells) > 1 {
 			if counts[len(cells)]++; counts[len(cells)] >= counts[width] {
 				width = len(cells)
 			}
@@ -93,7 +93,7 @@ func shapeOf(records [][]string) (width, maxFilled int) {
 	}
 	for _, cells := range records {
 		if len(cells) == width {
-			maxFilled = max(maxFilled, filled(cells))
+			maxFilled = max(maxFilled, countNonBlank(cells))
 		}
 	}
 	return width, maxFilled
@@ -104,11 +104,11 @@ func shapeOf(records [][]string) (width, maxFilled int) {
 // "Exported,2025-03-16".
 func mayBeFirstRow(records [][]string) bool {
 	upper, lower := records[0], records[1]
-	if filled(upper) < 2 || !areNames(upper) {
+	if countNonBlank(upper) < 2 || !areNames(upper) {
 		return false
 	}
 	words := wordsAboveDigits(records[1:])
-	return hasPlaceholder(lower) || filled(lower) <= filled(upper) || words == 0 || words == 1 && len(upper) == len(lower)
+	return hasPlaceholder(lower) || countNonBlank(lower) <= countNonBlank(upper) || words == 0 || words == 1 && len(upper) == len(lower)
 }
 
 // isTitle reports whether the records above a table without numbers are titles.
@@ -116,7 +116,7 @@ func mayBeFirstRow(records [][]string) bool {
 // delimiter, or to two columns of which one has no name.
 func isTitle(above [][]string, names []string) bool {
 	title := above[0]
-	return len(above) > 1 && filled(above[len(above)-1]) == 0 || len(title) > 2 || strings.IndexAny(title[0], "#`") == 0 ||
+	return len(above) > 1 && countNonBlank(above[len(above)-1]) == 0 || len(title) > 2 || strings.IndexAny(title[0], "#`") == 0 ||
 		len(names) > 2 && strings.Contains(title[0], " ")
 }
 
@@ -140,8 +140,8 @@ func beginsWithDigit(cell string) bool {
 
 func isYear(cell string) bool { return len(cell) == 4 && cell >= "1900" && cell < "2100" }
 
-// isAboveDigits reports whether the second record has a number or a date below a name of the first.
-func isAboveDigits(records [][]string) bool {
+// hasDigitsInNextRow reports whether the second record has a number or a date below a name of the first.
+func hasDigitsInNextRow(records [][]string) bool {
 	return len(records) > 1 && len(records[1]) <= len(records[0]) && slices.ContainsFunc(records[1], beginsWithDigit)
 }
 
@@ -169,7 +169,7 @@ func wordsAboveDigits(records [][]string) (n int) {
 // isTwoRowHeader recognizes a record of group names above a record of column
 // names. A group shows as a blank or repeated cell in the first record.
 func isTwoRowHeader(records [][]string) bool {
-	if len(records) < 3 || len(records[0]) != len(records[1]) || filled(records[0]) < 2 || slices.ContainsFunc(records[1], beginsWithDigit) {
+	if len(records) < 3 || len(records[0]) != len(records[1]) || countNonBlank(records[0]) < 2 || slices.ContainsFunc(records[1], beginsWithDigit) {
 		return false
 	}
 	upper, lower := records[0], records[1]

@@ -14,7 +14,7 @@ import (
 type jsonRows struct {
 	r      *Reader
 	in     *textInput
-	key    string
+	key    string // Options.Key
 	rows   int
 	warned []string // the topics of the warnings that were given
 }
@@ -24,7 +24,7 @@ type jsonRows struct {
 func (r *Reader) openJSON(in *textInput, lines bool, key string) error {
 	rows := &jsonRows{r: r, in: in, key: key}
 	r.source, r.detected.Format = &lineSource{rows}, JSONL
-	first, err := in.nextToken()
+	first, err := in.peekToken()
 	switch {
 	case errors.Is(err, io.EOF) && lines:
 		return nil
@@ -43,7 +43,7 @@ func (r *Reader) openJSON(in *textInput, lines bool, key string) error {
 		if inner := skipSpace(in.peek(headSize)[1:]); lines && len(inner) > 0 && inner[0] != '{' && inner[0] != ']' {
 			return nil
 		}
-	} else if value, complete, followed := in.peekValue(); hasLines(value, complete, followed, lines) {
+	} else if value, complete, followed := in.peekValue(); isJSONLines(value, complete, followed, lines) {
 		return nil
 	} else if values.geoJSON = !followed && isFeatureCollection(value); complete && !followed && !values.geoJSON {
 		if warning := WrapperWarning(value); warning != "" {
@@ -62,7 +62,7 @@ func (t *textInput) peekValue() (value []byte, complete, followed bool) {
 	var scanner valueScanner
 	for scanned, size := 0, -1; ; {
 		text := t.rest()
-		text = text[:min(len(text), streamSample)]
+		text = text[:min(len(text), streamSampleBytes)]
 		if size < 0 {
 			if size = scanner.scan(text[scanned:]); size >= 0 {
 				size += scanned
@@ -70,7 +70,7 @@ func (t *textInput) peekValue() (value []byte, complete, followed bool) {
 			scanned = len(text)
 		}
 		followed = size >= 0 && len(skipSpace(text[size:])) > 0
-		if !followed && len(text) < streamSample && t.more() == nil {
+		if !followed && len(text) < streamSampleBytes && t.fill() == nil {
 			continue
 		}
 		if size < 0 {
@@ -80,9 +80,9 @@ func (t *textInput) peekValue() (value []byte, complete, followed bool) {
 	}
 }
 
-// hasLines reports whether an input that begins with this value is JSON Lines, in which a broken row does not affect
+// isJSONLines reports whether an input that begins with this value is JSON Lines, in which a broken row does not affect
 // the others. linesRequested is true if the file name or an option asks for that format.
-func hasLines(value []byte, complete, followed, linesRequested bool) bool {
+func isJSONLines(value []byte, complete, followed, linesRequested bool) bool {
 	end := indexLineEnd(value)
 	if end < 0 {
 		return linesRequested || followed
@@ -115,7 +115,7 @@ func (j *jsonRows) warnOnce(topic, format string, args ...any) {
 	}
 }
 
-const oddLine = "line %d has %s; they are kept, so a query has to spell them"
+const invisibleCharsWarning = "line %d has %s; they are kept, so a query has to spell them"
 
 // row makes a row from a text. valid is true if its syntax was already checked.
 func (j *jsonRows) row(text []byte, line int, valid bool) Row {
@@ -129,8 +129,8 @@ func (j *jsonRows) row(text []byte, line int, valid bool) Row {
 	case text[0] != '{':
 		row.Err = errNoObject
 	default:
-		if oddity := oddityOf(text); oddity != "" { // an invisible feature, such as no-break spaces
-			j.warnOnce(oddity, oddLine, line, oddity)
+		if oddity := describeInvisibleChars(text); oddity != "" { // an invisible feature, such as no-break spaces
+			j.warnOnce(oddity, invisibleCharsWarning, line, oddity)
 		}
 		if text, row.Err = j.fromMongo(text, line); row.Err == nil {
 			row.Document, row.Err = withKeyFrom(text, j.key)
@@ -139,6 +139,7 @@ func (j *jsonRows) row(text []byte, line int, valid bool) Row {
 	return row
 }
 
+// end returns the error that ended the input, and warns if the input had no rows.
 func (j *jsonRows) end(err error) (Row, error) {
 	if errors.Is(err, io.EOF) && j.rows == 0 {
 		j.warnOnce(NoRowsWarning, NoRowsWarning)
@@ -170,11 +171,11 @@ func (s *lineSource) Next() (Row, error) {
 // valueSource reads objects and the elements of arrays, however they are spread over lines.
 type valueSource struct {
 	*jsonRows
-	geoJSON bool // the input is a FeatureCollection whose features have not begun
-	inArray bool
-	inOuter bool // the array is a member of the FeatureCollection
-	started bool // the array has had an element
-	err     error
+	geoJSON             bool // the input is a FeatureCollection whose features have not begun
+	inArray             bool
+	inFeatureCollection bool // the array is a member of the FeatureCollection
+	started             bool // the array has had an element
+	err                 error
 }
 
 func (s *valueSource) Next() (Row, error) {
@@ -185,7 +186,7 @@ func (s *valueSource) Next() (Row, error) {
 		return s.end(s.err)
 	}
 	line := s.in.line
-	text, tooLong, err := s.value()
+	text, tooLong, err := s.readValue()
 	if s.err = err; err != nil {
 		return Row{}, err
 	}
@@ -199,10 +200,10 @@ func (s *valueSource) Next() (Row, error) {
 // seekValue consumes the punctuation before the next row.
 func (s *valueSource) seekValue() error {
 	for {
-		c, err := s.in.nextToken()
+		c, err := s.in.peekToken()
 		switch {
 		case err != nil && s.inArray:
-			return s.broken(s.in.line, unexpectedEOF(err))
+			return s.fatalError(s.in.line, unexpectedEOF(err))
 		case err != nil:
 			return err
 		case s.geoJSON:
@@ -211,7 +212,7 @@ func (s *valueSource) seekValue() error {
 			err = s.skipMembers(true)
 		case s.inArray && c == ']':
 			s.in.pos++
-			if s.inArray = false; s.inOuter {
+			if s.inArray = false; s.inFeatureCollection {
 				err = s.skipMembers(false)
 			}
 		case s.inArray && s.started:
@@ -233,25 +234,25 @@ func (s *valueSource) seekValue() error {
 
 // expect consumes a character and the white space around it.
 func (s *valueSource) expect(want byte, where string) error {
-	c, err := s.in.nextToken()
+	c, err := s.in.peekToken()
 	if err == nil && c != want {
 		err = fmt.Errorf("invalid character %q %s%s", c, where, syntaxHint(s.in.rest(), 0))
 	}
 	if err == nil {
 		s.in.pos++
 		line := s.in.line
-		if c, err = s.in.nextToken(); want == ',' && (c == ']' || c == '}') {
-			return s.broken(line, fmt.Errorf("invalid character %q after a comma%s", c, lastComma))
+		if c, err = s.in.peekToken(); want == ',' && (c == ']' || c == '}') {
+			return s.fatalError(line, fmt.Errorf("invalid character %q after a comma%s", c, trailingCommaHint))
 		}
 	}
 	if err != nil {
-		return s.broken(s.in.line, unexpectedEOF(err))
+		return s.fatalError(s.in.line, unexpectedEOF(err))
 	}
 	return nil
 }
 
-// value consumes a value whose syntax is valid. A value of more than MaxRow bytes is dropped.
-func (s *valueSource) value() (text []byte, tooLong bool, err error) {
+// readValue consumes a value whose syntax is valid. A value of more than MaxRow bytes is dropped.
+func (s *valueSource) readValue() (text []byte, tooLong bool, err error) {
 	var scanner valueScanner
 	for scanned := 0; ; {
 		text = s.in.rest()
@@ -259,7 +260,7 @@ func (s *valueSource) value() (text []byte, tooLong bool, err error) {
 		if size >= 0 {
 			text = text[:scanned+size]
 		}
-		if scanned = len(text); size < 0 && scanned <= MaxRow && s.in.more() == nil {
+		if scanned = len(text); size < 0 && scanned <= MaxRow && s.in.fill() == nil {
 			continue
 		}
 		if !tooLong {
@@ -273,7 +274,7 @@ func (s *valueSource) value() (text []byte, tooLong bool, err error) {
 			return text, tooLong || len(text) > MaxRow, nil
 		case scanned <= MaxRow:
 			s.in.advance(len(bytes.TrimRight(text, " \t\r\n")))
-			return nil, false, s.broken(s.in.line, unexpectedEOF(s.in.err))
+			return nil, false, s.fatalError(s.in.line, unexpectedEOF(s.in.err))
 		}
 		s.in.advance(len(bytes.TrimSuffix(text, []byte("\r"))))
 		scanned, tooLong = len(s.in.rest()), true
@@ -293,10 +294,11 @@ func (s *valueSource) checkSyntax(text []byte, complete bool) error {
 		return nil
 	}
 	at := max(0, int(syntax.Offset)-1)
-	return s.broken(s.in.line+countLines(text[:at]), fmt.Errorf("%w%s", syntax, syntaxHint(text, at)))
+	return s.fatalError(s.in.line+countLines(text[:at]), fmt.Errorf("%w%s", syntax, syntaxHint(text, at)))
 }
 
-func (s *valueSource) broken(line int, err error) error {
+// fatalError wraps an error after which the rest of the input cannot be parsed.
+func (s *valueSource) fatalError(line int, err error) error {
 	what := "JSON"
 	if s.inArray {
 		what = "JSON array"
@@ -304,7 +306,7 @@ func (s *valueSource) broken(line int, err error) error {
 	return fmt.Errorf("line %d: the %s can't be followed from here: %w", line, what, err)
 }
 
-const lastComma = " (JSON allows no comma after the last item)"
+const trailingCommaHint = " (JSON allows no comma after the last item)"
 
 // syntaxHint explains the syntax error at text[at], if it is a common one.
 func syntaxHint(text []byte, at int) string {
@@ -322,7 +324,7 @@ func syntaxHint(text []byte, at int) string {
 	case hasPrefix("'"):
 		return " (JSON needs double quotes)"
 	case hasPrefix("}", "]") && bytes.HasSuffix(before, []byte(",")), string(rest) == ",":
-		return lastComma
+		return trailingCommaHint
 	}
 	return ""
 }

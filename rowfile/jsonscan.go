@@ -46,7 +46,7 @@ func valueSize(text []byte) int { return (&valueScanner{}).scan(text) }
 type jsonMember struct {
 	name       string // with its escapes
 	value      []byte // the rest of the text if the value does not end within it
-	start, end int    // of name and value in the object
+	start, end int    // offsets in the object, from the start of the name to the end of the value
 }
 
 // members yields the members of the object at the start of a text, until the text ends or becomes invalid.

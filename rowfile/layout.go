@@ -29,7 +29,7 @@ type LayoutColumn struct {
 	Null *string `json:"null,omitempty"`
 }
 
-// Check refuses a layout that describes no file.
+// Check validates the delimiter, and the names, types and null texts of the columns.
 func (l *Layout) Check() error {
 	if len(l.Delimiter) != 1 || l.Delimiter[0] == 0 {
 		return fmt.Errorf("delimiter %q: want one character of ASCII", l.Delimiter)
@@ -81,7 +81,7 @@ func (s *Survey) layout(o CSVOptions) *Layout {
 	return l
 }
 
-// losslessField returns the field of a value for a reader that has the layout.
+// losslessField encodes a JSON value as a CSV field from which a reader with the layout restores the same value. A nil value is an absent member.
 func (c *CSVWriter) losslessField(column LayoutColumn, value []byte) (text string, quoted bool) {
 	null := column.nullText()
 	switch {

@@ -32,7 +32,7 @@ func (r *Reader) openLayout(in Input, o Options) error {
 	if err := o.Layout.Check(); err != nil {
 		return fmt.Errorf("definition: %w", err)
 	}
-	if option := o.Layout.contradiction(o); option != "" {
+	if option := o.Layout.conflictingOption(o); option != "" {
 		return fmt.Errorf("%s contradicts the definition, which says how to read the file: leave one of them out", option)
 	}
 	text := newWindow(in.Stream)
@@ -52,19 +52,19 @@ func (r *Reader) openLayout(in Input, o Options) error {
 	return nil
 }
 
-// contradiction names an option that would read the file in another way.
-func (l *Layout) contradiction(o Options) string {
+// conflictingOption returns the flag of the first option that conflicts with the layout, or "".
+func (l *Layout) conflictingOption(o Options) string {
 	otherNull := func(c LayoutColumn) bool { return c.Null != nil && *c.Null != *o.Null }
 	for _, option := range []struct {
-		name    string
-		differs bool
+		name      string
+		conflicts bool
 	}{
 		{"--delimiter", o.Delimiter != 0 && o.Delimiter != l.Delimiter[0]}, {"--null", o.Null != nil && slices.ContainsFunc(l.Columns, otherNull)},
 		{"--encoding", o.Encoding != "" && o.Encoding != UTF8}, {"--decimal", o.Decimal == ","}, {"--date-format", o.DateFormat != ""},
 		{"--columns", len(o.Columns) > 0}, {"--skip-lines", o.Above != nil && *o.Above > 0}, {"--escape", o.Escape != 0},
 		{"--from-prefix", o.Prefix["_from"] != ""}, {"--to-prefix", o.Prefix["_to"] != ""}, {"--types", len(o.Types) > 0}, {"--sheet", o.Sheet != ""},
 	} {
-		if option.differs {
+		if option.conflicts {
 			return option.name
 		}
 	}
@@ -79,8 +79,8 @@ func (s *layoutSource) readHeader() error {
 	} else if err != nil {
 		return err
 	}
-	if rec.problem != nil {
-		return fmt.Errorf("line 1 is not the header that the definition describes: %w", rec.problem)
+	if rec.err != nil {
+		return fmt.Errorf("line 1 is not the header that the definition describes: %w", rec.err)
 	}
 	unused := map[string]LayoutColumn{}
 	for _, column := range s.layout.Columns {
@@ -111,10 +111,10 @@ func (s *layoutSource) Next() (Row, error) {
 		if err != nil {
 			return Row{}, err
 		}
-		if len(s.columns) > 1 && rec.problem == nil && len(rec.fields) == 1 && len(rec.fields[0].text) == 0 {
+		if len(s.columns) > 1 && rec.err == nil && len(rec.fields) == 1 && len(rec.fields[0].text) == 0 {
 			continue // an empty line has too few fields to be a row
 		}
-		row := Row{Line: rec.line, Sum: rec.sum(), Err: rec.problem}
+		row := Row{Line: rec.line, Sum: rec.hash(), Err: rec.err}
 		if row.Err == nil {
 			row.Document, row.Err = s.document(rec.fields)
 		}
@@ -144,8 +144,8 @@ func (s *layoutSource) document(fields []field) ([]byte, error) {
 			out = append(out, "null"...)
 		case column.Type == anyJSON && json.Valid(f.text), column.Type == Number && isNumber(f.text):
 			out = append(out, f.text...)
-		case column.Type == Boolean && boolean(f.text) != "":
-			out = append(out, boolean(f.text)...)
+		case column.Type == Boolean && booleanJSON(f.text) != "":
+			out = append(out, booleanJSON(f.text)...)
 		case column.Type == Text || column.Type == anyJSON:
 			out = AppendString(out, s.unescape(string(f.text)))
 		default:

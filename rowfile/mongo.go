@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-const lostID = "the database sets _id itself, so the _id of these rows is not stored; rename it to keep it"
+const droppedIDWarning = "the database sets _id itself, so the _id of these rows is not stored; rename it to keep it"
 
 // fromMongo converts a document of mongoexport, which has an _id and no _key: the _id becomes the _key, and the wrappers of
 // Extended JSON become plain values. Every other document stays as it is.
@@ -29,8 +29,8 @@ func (j *jsonRows) fromMongo(document []byte, line int) ([]byte, error) {
 	if wrapped {
 		var u unwrapper
 		document = u.unwrap(document)
-		if id = memberOf(document, "_id"); u.note != "" {
-			j.warnOnce("unwrapped", "line %d: %s", line, u.note)
+		if id = memberOf(document, "_id"); u.warning != "" {
+			j.warnOnce("unwrapped", "line %d: %s", line, u.warning)
 		}
 	}
 	if j.key == "_id" || string(id.value) == "null" {
@@ -38,7 +38,7 @@ func (j *jsonRows) fromMongo(document []byte, line int) ([]byte, error) {
 	}
 	key, err := keyOf(id.value)
 	if j.key != "" && j.key != "_key" || strings.Contains(key, "/") { // collection/key is the _id of a query's result
-		j.warnOnce(lostID, "line %d: %s", line, lostID)
+		j.warnOnce(droppedIDWarning, "line %d: %s", line, droppedIDWarning)
 		return document, nil
 	}
 	if err != nil {
@@ -50,7 +50,7 @@ func (j *jsonRows) fromMongo(document []byte, line int) ([]byte, error) {
 
 // unwrapper replaces the wrappers of Extended JSON, canonical and relaxed, in a valid document.
 type unwrapper struct {
-	note string // about a value that JSON cannot hold
+	warning string // set if a value has no JSON equivalent
 }
 
 func (u *unwrapper) unwrap(document []byte) []byte {
@@ -65,7 +65,7 @@ func (u *unwrapper) unwrap(document []byte) []byte {
 		}
 		// No wrapper is nested more deeply, and the limit keeps the work linear.
 		if size := (&valueScanner{maxDepth: 2}).scan(rest); size > 0 {
-			if value := u.plain(rest[:size]); value != nil {
+			if value := u.unwrapValue(rest[:size]); value != nil {
 				out, copied = append(append(out, document[copied:at]...), value...), at+size
 				at = copied - 1
 			}
@@ -74,13 +74,13 @@ func (u *unwrapper) unwrap(document []byte) []byte {
 	return append(out, document[copied:]...)
 }
 
-// plain returns the value of a wrapper, and nil for any other object.
-func (u *unwrapper) plain(object []byte) []byte {
+// unwrapValue returns the value of a wrapper, and nil for any other object.
+func (u *unwrapper) unwrapValue(object []byte) []byte {
 	all := slices.Collect(members(object))
 	m := all[0]
 	text, isText := stringOf(m.value)
 	if len(all) == 2 && m.name == "$binary" && all[1].name == "$type" {
-		return plainBinary(m.value, all[1].value)
+		return unwrapBinary(m.value, all[1].value)
 	}
 	if len(all) > 1 {
 		return nil
@@ -94,16 +94,16 @@ func (u *unwrapper) plain(object []byte) []byte {
 		if isText && IsNumber(text) {
 			return []byte(text)
 		} else if isText {
-			u.note = fmt.Sprintf("the number %.40q does not exist in JSON and becomes text", text)
+			u.warning = fmt.Sprintf("the number %.40q does not exist in JSON and becomes text", text)
 			return m.value
 		}
 	case "$date":
 		if isText {
 			return m.value
 		}
-		return u.plainDate(m.value)
+		return u.unwrapDate(m.value)
 	case "$binary":
-		return plainBinary(memberOf(m.value, "base64").value, memberOf(m.value, "subType").value)
+		return unwrapBinary(memberOf(m.value, "base64").value, memberOf(m.value, "subType").value)
 	case "$timestamp", "$regularExpression":
 		if m.value[0] == '{' {
 			return m.value
@@ -114,8 +114,8 @@ func (u *unwrapper) plain(object []byte) []byte {
 	return nil
 }
 
-// plainDate formats milliseconds since 1970 as relaxed Extended JSON does.
-func (u *unwrapper) plainDate(value []byte) []byte {
+// unwrapDate formats milliseconds since 1970 as relaxed Extended JSON does.
+func (u *unwrapper) unwrapDate(value []byte) []byte {
 	digits, wrapped := stringOf(memberOf(value, "$numberLong").value)
 	if !wrapped {
 		digits = string(value)
@@ -126,14 +126,14 @@ func (u *unwrapper) plainDate(value []byte) []byte {
 	}
 	t := time.UnixMilli(ms).UTC()
 	if t.Year() < 0 || t.Year() > 9999 {
-		u.note = "a date outside the years 0 to 9999 becomes its number of milliseconds"
+		u.warning = "a date outside the years 0 to 9999 becomes its number of milliseconds"
 		return strconv.AppendInt(nil, ms, 10)
 	}
 	return AppendString(nil, t.Format("2006-01-02T15:04:05.999Z"))
 }
 
-// plainBinary returns a UUID in its usual spelling and other bytes as Base64.
-func plainBinary(data, subtype []byte) []byte {
+// unwrapBinary returns a UUID in its usual spelling and other bytes as Base64.
+func unwrapBinary(data, subtype []byte) []byte {
 	text, ok := stringOf(data)
 	if !ok {
 		return nil

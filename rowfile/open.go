@@ -1,7 +1,7 @@
 package rowfile
 
-// open hands an input to the reader of its kind. A container calls open again with what it holds, and a format with types of
-// its own sets r.source and r.detected.
+// open dispatches an input to the reader for its format, which sets r.source and r.detected. The reader of an archive or a
+// compressed file calls open again with the content.
 func (r *Reader) open(in Input, o Options) error {
 	head, err := in.peek()
 	if err != nil {

@@ -35,7 +35,7 @@ type Options struct {
 	DateFormat string
 	// Columns names the fields in order, and an empty name leaves a field out. Without columns the header names them.
 	Columns []string
-	// Above is the number of lines above the header, or above the rows if Columns are given.
+	// Above is the number of lines to skip (--skip-lines): those before the header, or before the rows if Columns is set.
 	Above *int
 	// Null is the text of an unquoted field that means null. If it is nil, no
 	// field is null.
@@ -46,7 +46,7 @@ type Options struct {
 	Prefix map[string]string
 	// Types has the types of columns by name.
 	Types map[string]string
-	// AutoTypes gives every other column the one type that all of its values allow.
+	// AutoTypes gives each column that is not in Types a single type that fits all of its values.
 	AutoTypes bool
 	// Layout is the member "csv" of the JSON file that describes an exported collection. With it CSV is read exactly as it was written.
 	Layout *Layout
@@ -59,11 +59,11 @@ type Options struct {
 	Sheet, Member string
 	// MaxExpanded is how many bytes a compressed input may expand to.
 	MaxExpanded int64
-	// Budget is nil when only MaxExpanded limits the reading.
+	// Budget accounts for the memory and disk space that reading takes. If it is nil, only MaxExpanded applies.
 	Budget Budget
 }
 
-// OptionNames lists the names for which ParseOptions asks. Messages spell them as flags, like --skip-lines.
+// OptionNames lists the options that ParseOptions reads. Messages spell them as flags, like --skip-lines.
 func OptionNames() []string {
 	return []string{"format", "encoding", "key", "delimiter", "decimal", "date-format", "columns", "skip-lines", "null", "escape",
 		"from-prefix", "to-prefix", "types", "sheet", "member"}
@@ -102,6 +102,7 @@ func ParseOptions(get func(name string) (string, bool)) (Options, error) {
 	return o, nil
 }
 
+// wantError rejects the value of an option. Its text describes the valid values.
 type wantError string
 
 func (e wantError) Error() string { return "want " + string(e) }

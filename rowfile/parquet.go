@@ -17,7 +17,7 @@ type parquetSource struct {
 }
 
 func (r *Reader) openParquet(in Input, o Options) error {
-	if err := o.checkFor(Parquet, "key"); err != nil {
+	if err := o.checkApplicable(Parquet, "key"); err != nil {
 		return err
 	}
 	in, err := r.randomAccess(in, o)

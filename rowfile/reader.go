@@ -26,8 +26,7 @@ type Input struct {
 	// end.
 	TempDir string
 
-	// reopen returns a new reader from the beginning. A container sets it for
-	// content that has no At.
+	// reopen returns a new reader from the beginning. It is set for the content of an archive or a compressed file, which has no At.
 	reopen func() (io.Reader, error)
 }
 
@@ -130,7 +129,7 @@ type Detected struct {
 	HeaderLine  int      `json:"headerLine,omitempty"`
 	Sheet       string   `json:"sheet,omitempty"`
 	Columns     []Column `json:"columns,omitempty"`
-	// LinesAboveHeader and LinesAboveRows are set with HeaderLine. Like Options.Above, they do not count a line sep=.
+	// LinesAboveHeader and LinesAboveRows are set with HeaderLine. Like Options.Above, they do not count a leading "sep=" line.
 	LinesAboveHeader int `json:"linesAboveHeader,omitempty"`
 	LinesAboveRows   int `json:"linesAboveRows,omitempty"`
 	// SheetWidth is the number of names that Options.Columns needs for the first rows of a sheet. It counts from column A, and

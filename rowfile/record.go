@@ -16,15 +16,15 @@ const maxFields = 1 << 16
 type field struct {
 	text   []byte
 	quoted bool
-	null   bool // it is the null text of the options
+	null   bool // the text equals Options.Null
 }
 
 // record is one record of CSV. It is valid until the next one is read.
 type record struct {
 	line, lastLine int
 	fields         []field
-	problem        error       // why the fields cannot be used
-	nonASCII       bool        // it is not all ASCII
+	err            error       // why the fields cannot be used
+	nonASCII       bool        // the record has a byte outside ASCII
 	terminated     bool        // a line end follows; the last record of a sample may be cut
 	cells          []xlsx.Cell // for a row of a sheet, the cells that the fields come from
 }
@@ -62,22 +62,22 @@ func newRecordReader(in *window, d dialect, c *charset) *recordReader {
 // syntaxError is an error after which the rest of the input cannot be parsed.
 type syntaxError struct{ error }
 
-// next reads a record. A bad record ends with its line.
+// next reads a record. After a malformed record, reading resumes at the next line.
 func (r *recordReader) next() (*record, error) {
 	for {
 		text := r.in.rest()
 		if len(text) > 0 {
-			if size := r.parse(text, r.in.final()); size >= 0 {
+			if size := r.parse(text, r.in.reachedEOF()); size >= 0 {
 				return r.finish(text[:size])
 			}
 		}
 		if len(text) > MaxRow {
 			r.in.advance(len(text) - 1)
-			r.record.fields, r.record.problem, r.record.lastLine = nil, tooLongError(), r.in.line
+			r.record.fields, r.record.err, r.record.lastLine = nil, tooLongError(), r.in.line
 			_, _, err := r.in.nextLine()
 			return &r.record, err
 		}
-		if err := r.in.more(); err != nil {
+		if err := r.in.fill(); err != nil {
 			return nil, err
 		}
 	}
@@ -99,14 +99,14 @@ func (r *recordReader) finish(text []byte) (*record, error) {
 			rec.line+countLines(text[:r.openQuote]), rec.line, rec.lastLine)}
 	}
 	if len(text) > MaxRow {
-		rec.problem = tooLongError()
+		rec.err = tooLongError()
 	}
-	if rec.nonASCII = !isASCII(text); !rec.nonASCII || r.charset == nil || rec.problem != nil {
+	if rec.nonASCII = !isASCII(text); !rec.nonASCII || r.charset == nil || rec.err != nil {
 		return rec, nil
 	}
 	legacy, err := r.charset.isLegacy(text, rec.line)
 	if err != nil {
-		rec.problem = encodingError{err}
+		rec.err = encodingError{err}
 	}
 	for i := 0; legacy && i < len(rec.fields); i++ {
 		f, from := &rec.fields[i], len(r.scratch)
@@ -117,15 +117,15 @@ func (r *recordReader) finish(text []byte) (*record, error) {
 	return rec, nil
 }
 
-// encodingError is the problem of a record whose fields are split correctly but
-// cannot be read as text.
-type encodingError struct{ predicate error }
+// encodingError means that a row was split correctly but cannot be decoded as text. The message of cause continues the words "the row".
+type encodingError struct{ cause error }
 
-func (e encodingError) Error() string { return "the row " + e.predicate.Error() }
+func (e encodingError) Error() string { return "the row " + e.cause.Error() }
 
 func (r *recordReader) isNull(raw []byte) bool { return r.null != nil && string(raw) == *r.null }
 
-// parse reads the record at the beginning of a text and returns its size, or -1 if it may continue beyond the text.
+// parse reads the record at the beginning of a text and returns its size, or -1 if it may continue beyond the text. final means
+// that the input ends with the text.
 func (r *recordReader) parse(text []byte, final bool) int {
 	r.record = record{line: r.in.line, fields: r.record.fields[:0]}
 	r.scratch, r.multiline, r.openQuote = r.scratch[:0], false, -1
@@ -137,12 +137,12 @@ func (r *recordReader) parse(text []byte, final bool) int {
 		} else if end := r.skipOrdinary(text, at); end < len(text) && (text[end] == r.delimiter || text[end] == '\n') && !r.padded {
 			f.text, f.null, at = text[at:end], r.isNull(text[at:end]), end // the common case, without a call
 		} else {
-			f, at = r.bareField(text, at, final)
+			f, at = r.unquotedField(text, at, final)
 		}
 		if rec.fields = append(rec.fields, f); len(rec.fields) > maxFields {
-			rec.problem = fmt.Errorf("the row has more than %d fields", maxFields)
+			rec.err = fmt.Errorf("the row has more than %d fields", maxFields)
 		}
-		if rec.problem != nil {
+		if rec.err != nil {
 			if end := indexLineEnd(text[at:]); end >= 0 {
 				at += end
 			} else {
@@ -177,19 +177,19 @@ func (r *recordReader) skipOrdinary(text []byte, from int) int {
 	return len(text)
 }
 
-var errLastEscape = errors.New("the row ends with the escape character")
+var errTrailingEscape = errors.New("the row ends with the escape character")
 
-// bareField reads an unquoted field, up to the delimiter or the line end.
-func (r *recordReader) bareField(text []byte, from int, final bool) (field, int) {
+// unquotedField reads an unquoted field, up to the delimiter or the line end.
+func (r *recordReader) unquotedField(text []byte, from int, final bool) (field, int) {
 	at, escaped := from, false
 	for {
 		at = r.skipOrdinary(text, at)
-		if at == len(text) || text[at] == r.delimiter || text[at] == '\n' || text[at] == '\r' && !r.isStrayReturn(text, at, final) {
+		if at == len(text) || text[at] == r.delimiter || text[at] == '\n' || text[at] == '\r' && !r.isEmbeddedCR(text, at, final) {
 			break
 		}
 		if r.multiline = true; text[at] == r.escape {
 			if escaped, at = true, at+1; at == len(text) {
-				r.record.problem = errLastEscape
+				r.record.err = errTrailingEscape
 				break
 			}
 		}
@@ -206,9 +206,9 @@ func (r *recordReader) bareField(text []byte, from int, final bool) (field, int)
 	return f, at
 }
 
-// isStrayReturn says whether a CR belongs to a field: the rest of its line completes the record and is not a record
+// isEmbeddedCR says whether a CR belongs to a field: the rest of its line completes the record and is not a record
 // itself.
-func (r *recordReader) isStrayReturn(text []byte, at int, final bool) bool {
+func (r *recordReader) isEmbeddedCR(text []byte, at int, final bool) bool {
 	if r.width < 2 || at == 0 {
 		return false
 	}
@@ -244,7 +244,7 @@ func (r *recordReader) quotedField(text []byte, quote int) (field, int) {
 			at = r.skipPadding(text, at+1)
 			if at < len(text) && text[at] != r.delimiter && text[at] != '\n' && text[at] != '\r' {
 				next, _ := utf8.DecodeRune(text[at:])
-				r.record.problem = fmt.Errorf("text after a closing quote: %q (a quote within a quoted field is doubled)", next)
+				r.record.err = fmt.Errorf("text after a closing quote: %q (a quote within a quoted field is doubled)", next)
 			}
 			return f, at
 		}

@@ -16,11 +16,11 @@ const (
 // Review looks for documents that are read as written but probably not as meant: several spellings of one field name or of one keyword
 // (a value of an enum-like field), and numbers and dates in JSON strings. It changes no document.
 type Review struct {
-	warn     func(string)
-	warnings int
-	isJSON   bool // the readers of other formats warn of types themselves
-	known    knownFields
-	oddities []string // the results of oddityOf that AddRaw has warned of
+	warn            func(string)
+	warnings        int
+	isJSON          bool // the readers of other formats warn of types themselves
+	known           knownFields
+	warnedInvisible []string // the results of describeInvisibleChars that AddRaw has warned of
 
 	root   reviewedField
 	fields []*reviewedField
@@ -29,20 +29,20 @@ type Review struct {
 	ended  bool
 }
 
-// reviewedField is what the documents have under one path. The items of an array count as values of its field.
+// reviewedField summarizes the values at one path in all documents. The items of an array count as values of its field.
 type reviewedField struct {
 	name, path string
 	line       int // where it first occurs
 	lastRow    int
 	children   []*reviewedField
-	twin       *reviewedField // a sibling with a similar name, until a row has both
+	similar    *reviewedField // a sibling with a similar name, until a row has both
 
 	keywords     map[string]int // the first line of each short text, with its quotes and escapes
 	tooManyTexts bool
 
 	hasNumbers, hasWords bool    // a word is a string that looks like neither a number nor a local date
 	numberText, dateText example // the first string that looks like a number, and like a local date
-	longWhole            example // a whole number that has a point and more digits than a double
+	longInteger          example // an integer that ends in .0 and has more than maxExactDigits digits
 }
 
 // NewReview begins a review of documents in a format. Fields are the names that the target collection has already.
@@ -50,23 +50,23 @@ func NewReview(format string, fields []string, warn func(string)) *Review {
 	return &Review{warn: warn, isJSON: format == JSON || format == JSONL || format == GeoJSON, known: knownFieldsOf(fields)}
 }
 
-// Add takes a text that begins with a valid JSON object.
+// Add reviews one document. The text must begin with a valid JSON object.
 func (r *Review) Add(document []byte, line int) {
 	r.line, r.rows = line, r.rows+1
-	r.value(&r.root, document, 0)
+	r.scanValue(&r.root, document, 0)
 }
 
 // AddRaw is Add for a row that no Reader has seen. It also warns of invisible characters, as a Reader would.
 func (r *Review) AddRaw(row []byte, line int) {
-	if oddity := oddityOf(trimBlanks(row)); oddity != "" && !slices.Contains(r.oddities, oddity) {
-		r.oddities = append(r.oddities, oddity)
-		r.warnf(oddLine, line, oddity)
+	if oddity := describeInvisibleChars(trimBlanks(row)); oddity != "" && !slices.Contains(r.warnedInvisible, oddity) {
+		r.warnedInvisible = append(r.warnedInvisible, oddity)
+		r.warnf(invisibleCharsWarning, line, oddity)
 	}
 	r.Add(row, line)
 }
 
-// value consumes the value with which the text begins, and returns the rest.
-func (r *Review) value(f *reviewedField, text []byte, depth int) []byte {
+// scanValue consumes the value with which the text begins, and returns the rest.
+func (r *Review) scanValue(f *reviewedField, text []byte, depth int) []byte {
 	switch c := text[0]; {
 	case c == '"':
 		size := stringSize(text)
@@ -86,15 +86,15 @@ func (r *Review) value(f *reviewedField, text []byte, depth int) []byte {
 	case f == nil || depth == maxReviewDepth:
 		return text[valueSize(text):]
 	case c == '{':
-		return r.object(f, text, depth+1)
+		return r.scanObject(f, text, depth+1)
 	}
 	for text = skipSpace(text[1:]); text[0] != ']'; {
-		text = skipComma(r.value(f, text, depth+1))
+		text = skipComma(r.scanValue(f, text, depth+1))
 	}
 	return text[1:]
 }
 
-func (r *Review) object(f *reviewedField, text []byte, depth int) []byte {
+func (r *Review) scanObject(f *reviewedField, text []byte, depth int) []byte {
 	text = skipSpace(text[1:])
 	for position := 0; text[0] != '}'; position++ {
 		size := stringSize(text)
@@ -105,12 +105,12 @@ func (r *Review) object(f *reviewedField, text []byte, depth int) []byte {
 		if text = text[1:]; text[0] <= ' ' {
 			text = skipSpace(text)
 		}
-		text = skipComma(r.value(child, text, depth))
+		text = skipComma(r.scanValue(child, text, depth))
 	}
 	return text[1:]
 }
 
-// child finds or adds the field of a member. It is nil beyond the bounds.
+// child finds or adds the field of an object member. It returns nil if there are too many fields or the name is too long.
 func (r *Review) child(parent *reviewedField, name []byte, position int) *reviewedField {
 	if position < len(parent.children) { // most rows have their members in one order
 		if f := parent.children[position]; f.name == string(name) {
@@ -133,16 +133,17 @@ func (r *Review) child(parent *reviewedField, name []byte, position int) *review
 	}
 	for _, sibling := range parent.children {
 		if foldName(sibling.path) == foldName(f.path) {
-			f.twin, sibling.twin = sibling, f
+			f.similar, sibling.similar = sibling, f
 		}
 	}
 	parent.children, r.fields = append(parent.children, f), append(r.fields, f)
 	return r.visit(f)
 }
 
+// visit records that the current row has f. Two similar names in the same row are taken to be distinct fields.
 func (r *Review) visit(f *reviewedField) *reviewedField {
-	if f.lastRow = r.rows; f.twin != nil && f.twin.lastRow == r.rows {
-		f.twin.twin, f.twin = nil, nil
+	if f.lastRow = r.rows; f.similar != nil && f.similar.lastRow == r.rows {
+		f.similar.similar, f.similar = nil, nil
 	}
 	return f
 }
@@ -173,11 +174,11 @@ func (r *Review) addText(f *reviewedField, quoted []byte) {
 const maxExactDigits = 15
 
 func (f *reviewedField) addNumber(text []byte, line int) {
-	if f.hasNumbers = true; len(text) <= maxExactDigits || f.longWhole.line > 0 {
+	if f.hasNumbers = true; len(text) <= maxExactDigits || f.longInteger.line > 0 {
 		return
 	}
 	if digits, found := bytes.CutSuffix(bytes.TrimSpace(text), []byte(".0")); found && len(bytes.TrimPrefix(digits, []byte("-"))) > maxExactDigits {
-		f.longWhole = exampleOf(bytes.TrimSpace(text), line)
+		f.longInteger = exampleOf(bytes.TrimSpace(text), line)
 	}
 }
 
@@ -190,7 +191,7 @@ func (f *reviewedField) classify(quoted []byte, line int) {
 	switch kind := classify(text); {
 	case kind == localDate:
 		first = &f.dateText
-	case !plainKinds.has(kind) || kind == signedInteger && bytes.ContainsAny(text, "eE"):
+	case !jsonNumberKinds.has(kind) || kind == signedInteger && bytes.ContainsAny(text, "eE"):
 		f.hasWords = true
 		return
 	case skipDigits(text, 1) > maxExactDigits:

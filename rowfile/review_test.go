@@ -66,7 +66,7 @@ func FuzzReview(f *testing.F) {
 		}
 		r := NewReview(JSON, []string{"a"}, func(string) {})
 		r.line = 1
-		if rest := r.value(&r.root, document, 0); len(rest) > 0 {
+		if rest := r.scanValue(&r.root, document, 0); len(rest) > 0 {
 			t.Errorf("%q is left", rest)
 		}
 		r.End()

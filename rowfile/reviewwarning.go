@@ -11,8 +11,8 @@ import (
 
 const maxReviewWarnings = 10
 
-// identifierName matches the names of fields whose digits are labels, not amounts.
-var identifierName = regexp.MustCompile(`^_|[a-z](Id|ID|Code|Key|Number|Version)s?$|(?i:(^|[ ._-])(id|code|key|no|nr|number|sku|version|zip|phone)s?$)`)
+// identifierFieldPattern matches the names of fields whose digits are labels, not amounts.
+var identifierFieldPattern = regexp.MustCompile(`^_|[a-z](Id|ID|Code|Key|Number|Version)s?$|(?i:(^|[ ._-])(id|code|key|no|nr|number|sku|version|zip|phone)s?$)`)
 
 // knownFields are the names that the target collection has.
 type knownFields struct {
@@ -39,7 +39,7 @@ func foldName(name string) string {
 	}, strings.ToLower(toHalfWidth(rest)))
 }
 
-// foldKeyword removes letter case, width, the spaces around a text and a period behind it.
+// foldKeyword normalizes letter case and full-width characters, and trims spaces and a trailing period.
 func foldKeyword(text string) string {
 	return strings.TrimSuffix(strings.TrimSpace(strings.ToLower(toHalfWidth(text))), ".")
 }
@@ -62,7 +62,8 @@ func (r *Review) warnf(format string, args ...any) {
 	}
 }
 
-// warnOfName warns at once, because a schema may stop the import at the first row.
+// warnOfName warns of a top-level name that resembles a system field or a field of the collection. It does not wait for End,
+// because a schema may stop the import at the first row.
 func (r *Review) warnOfName(f *reviewedField) {
 	parent, member, _ := strings.Cut(f.path, ".")
 	switch folded := foldName(f.path); {
@@ -85,9 +86,9 @@ func (r *Review) End() {
 	r.ended = true
 	hasKey := slices.ContainsFunc(r.root.children, func(f *reviewedField) bool { return f.name == "_key" })
 	for _, f := range r.fields {
-		if f.twin != nil && f.twin.line <= f.line {
-			r.warnf("field %q in line %d is not field %q in line %d; give them one name if they are one", f.path, f.line, f.twin.path, f.twin.line)
-			f.twin.twin = nil
+		if f.similar != nil && f.similar.line <= f.line {
+			r.warnf("field %q in line %d is not field %q in line %d; give them one name if they are one", f.path, f.line, f.similar.path, f.similar.line)
+			f.similar.similar = nil
 		}
 		if !hasKey && len(r.known.exact) > 0 && strings.EqualFold(f.path, "key") && r.known.folded["key"] == "" {
 			r.warnf("field %q is new to the collection and is not the _key; --key takes the _key from a field", f.path)
@@ -100,19 +101,19 @@ func (r *Review) End() {
 func (r *Review) warnOfTypes(f *reviewedField) {
 	numbers, dates := f.numberText.line > 0, f.dateText.line > 0
 	switch {
-	case f.longWhole.line > 0:
-		r.warnf("field %q has long whole numbers with a point, as %s, which queries round; remove the .0 to compare all digits", f.path, f.longWhole)
+	case f.longInteger.line > 0:
+		r.warnf("field %q has long whole numbers with a point, as %s, which queries round; remove the .0 to compare all digits", f.path, f.longInteger)
 	case f.hasWords || numbers == dates:
 	case dates:
 		r.warnf("field %q has dates like %s, which stay as they are; date functions and sorting need ISO 8601, as 2024-01-31", f.path, f.dateText)
-	case f.hasNumbers || !identifierName.MatchString(f.path) && !codeName.MatchString(f.name):
+	case f.hasNumbers || !identifierFieldPattern.MatchString(f.path) && !codeColumnPattern.MatchString(f.name):
 		r.warnf("field %q has numbers in quotes, as %s, which stay text; remove the quotes to get numbers", f.path, f.numberText)
 	}
 }
 
 // warnOfKeywords names the first text of a field that is another spelling of an earlier one.
 func (r *Review) warnOfKeywords(f *reviewedField) {
-	if identifierName.MatchString(f.path) && !strings.HasSuffix(strings.ToLower(f.path), "code") { // identifiers may differ in case alone
+	if identifierFieldPattern.MatchString(f.path) && !strings.HasSuffix(strings.ToLower(f.path), "code") { // identifiers may differ in case alone
 		return
 	}
 	first := map[string]example{}

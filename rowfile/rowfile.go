@@ -2,10 +2,10 @@
 //
 // # Guarantees
 //
-// A Reader reads any length of text in bounded memory: one row at a time, of at most MaxRow bytes. A row that cannot be
-// understood comes as a Row with Err and the line where it begins, and reading continues after it. Only an input that cannot be
-// followed any further (a broken JSON array, a quote that is never closed, a failing reader) ends with an error. The same input
-// gives the same rows. A guess that the content does not prove, and a line that gives no row, cause a warning.
+// A Reader reads any length of text in bounded memory: one row at a time, of at most MaxRow bytes. A malformed row is returned
+// as a Row with Err and the line where it begins, and reading continues after it. Reading ends with an error only if the rest
+// of the input cannot be parsed (a broken JSON array, a quote that is never closed, a failing reader). The same input gives the
+// same rows. The Reader warns when it makes a guess that the content does not prove, and when a line yields no row.
 //
 // # CSV
 //
@@ -22,7 +22,7 @@
 //
 // # Limits
 //
-// It does not validate the rows as documents. The server checks duplicate members, reserved names and limits.
+// The package does not validate the rows as documents. The server checks duplicate members, reserved names and limits.
 package rowfile
 
 import "fmt"
@@ -35,7 +35,7 @@ const (
 	CSV   = "csv"
 	JSONL = "jsonl"
 	JSON  = "json"
-	// GeoJSON is a format that is only detected: JSON that is one FeatureCollection.
+	// GeoJSON is JSON that consists of one FeatureCollection. It occurs in Detected.Format, not in Options.Format.
 	GeoJSON = "geojson"
 )
 
@@ -55,7 +55,7 @@ type Source interface {
 
 func tooLongError() error { return fmt.Errorf("the row is longer than %d bytes", MaxRow) }
 
-// Row.Sum is FNV-1a, since the state files of interrupted imports hold it.
+// Row.Sum must stay FNV-1a, because the state files of interrupted imports store it.
 const (
 	fnvOffset = 14695981039346656037
 	fnvPrime  = 1099511628211

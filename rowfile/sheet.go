@@ -15,17 +15,17 @@ const maxSheetWarnings = 20
 
 // sheetSource yields the rows of a sheet below its header.
 type sheetSource struct {
-	reader  *Reader
-	options Options
-	body    *bodyReader
-	columns []sheetColumn
-	taken   map[string]bool // the names of the columns
-	key     int             // index of the column Options.Key; -1 if no _key has to be added
-	ids     *jsonRows       // converts a column _id to the key; nil if there is none
-	dates   *dateFormat
-	warned  map[string]bool // the warnings that were given, by column and text
-	written int64           // bytes of all documents so far
-	ended   bool
+	reader    *Reader
+	options   Options
+	body      *bodyReader
+	columns   []sheetColumn
+	usedNames map[string]bool // the names of the columns
+	key       int             // index of the column Options.Key; -1 if no _key has to be added
+	ids       *jsonRows       // converts a column _id to the key; nil if there is none
+	dates     *dateFormat
+	warned    map[string]bool // the warnings that were given, by column and text
+	written   int64           // bytes of all documents so far
+	ended     bool
 }
 
 type sheetColumn struct {
@@ -34,20 +34,20 @@ type sheetColumn struct {
 	generatedName bool   // the header has no name for it; its empty cells are left out
 	prefix        string
 	typ           string    // what all cells are converted to; empty if each keeps its type
-	first         xlsx.Kind // the kind of the first cell that was returned
+	firstKind     xlsx.Kind // the kind of the first cell that was returned
 	// nullable makes empty cells null: AutoTypes has found only numbers or only booleans.
 	nullable bool
 }
 
 func (s *sheetSource) setColumns(names []string) (err error) {
 	o := s.options
-	s.taken, s.key = map[string]bool{}, -1
+	s.usedNames, s.key = map[string]bool{}, -1
 	for i, name := range names {
-		if s.taken[name] && name != "" {
+		if s.usedNames[name] && name != "" {
 			return fmt.Errorf("columns %s and %s are both named %.200q; rename one, or name all with --columns and --skip-lines",
 				columnLetters(slices.Index(names, name)), columnLetters(i), name)
 		}
-		s.taken[name] = true
+		s.usedNames[name] = true
 	}
 	var final []string
 	for i, name := range names {
@@ -63,12 +63,12 @@ func (s *sheetSource) setColumns(names []string) (err error) {
 	case o.Key == "":
 	case key < 0:
 		return fmt.Errorf("there is no column %q for the key", o.Key)
-	case !s.taken["_key"]:
+	case !s.usedNames["_key"]:
 		s.key = key
 	case o.Key != "_key":
 		return fmt.Errorf("there is a column _key already, so column %q can't be the key", o.Key)
 	}
-	if s.taken["_id"] && !s.taken["_key"] {
+	if s.usedNames["_id"] && !s.usedNames["_key"] {
 		s.ids = &jsonRows{r: s.reader, key: o.Key}
 	}
 	s.reader.warnOfUnusedPrefixes(o, final)
@@ -78,7 +78,7 @@ func (s *sheetSource) setColumns(names []string) (err error) {
 func (s *sheetSource) addColumn(name string) {
 	c := sheetColumn{name: name, generatedName: name == "" && len(s.options.Columns) == 0}
 	if c.generatedName {
-		c.name = generatedName(len(s.columns), s.taken)
+		c.name = generatedName(len(s.columns), s.usedNames)
 	}
 	c.label, c.prefix, c.typ = append(AppendString(nil, c.name), ':'), s.options.Prefix[c.name], s.options.Types[c.name]
 	if name == "_key" || c.prefix != "" {
@@ -130,12 +130,12 @@ func (s *sheetSource) inferTypes(body *bodyReader) error {
 	}
 }
 
-// describeColumns takes the type of a column from its first cell.
+// describeColumns fills Detected.Columns. A column without a type is reported with the kind of its first cell.
 func (s *sheetSource) describeColumns(head []xlsx.Row) {
 	kinds := make([]xlsx.Kind, len(s.columns))
 	for _, row := range head {
 		for _, cell := range row.Cells {
-			if kind := s.kindOf(cell); kind != "" && kind != xlsx.Failure && kinds[cell.Column] == "" {
+			if kind := s.kindOf(cell); kind != "" && kind != xlsx.ErrorValue && kinds[cell.Column] == "" {
 				kinds[cell.Column] = kind
 			}
 		}
@@ -156,7 +156,7 @@ func (s *sheetSource) Next() (Row, error) {
 		}
 		return Row{}, err
 	}
-	row := Row{Line: rec.line, Sum: rec.sum()}
+	row := Row{Line: rec.line, Sum: rec.hash()}
 	if row.Document, row.Err = s.document(rec); row.Err == nil && s.ids != nil {
 		row.Document, row.Err = s.ids.fromMongo(row.Document, rec.line)
 	}
@@ -169,7 +169,7 @@ func (s *sheetSource) Next() (Row, error) {
 
 func (s *sheetSource) addKey(document []byte, rec *record) ([]byte, error) {
 	for _, cell := range rec.cells {
-		if cell.Column == s.key && !s.isNull(cell) && cell.Kind != xlsx.Failure {
+		if cell.Column == s.key && !s.isNull(cell) && cell.Kind != xlsx.ErrorValue {
 			return withKey(cell.Text, document), nil
 		}
 	}
@@ -194,7 +194,7 @@ func (s *sheetSource) document(rec *record) (out []byte, err error) {
 			continue
 		}
 		if c.generatedName {
-			s.note(c, cell, rec.line, "is in a column without a name; name it in the header, or leave it out with an empty name in --columns")
+			s.warnOnce(c, cell, rec.line, "is in a column without a name; name it in the header, or leave it out with an empty name in --columns")
 		}
 		if len(out) > 1 {
 			out = append(out, ',')
@@ -214,17 +214,17 @@ func (s *sheetSource) appendCell(out []byte, c *sheetColumn, cell xlsx.Cell, row
 	case s.isNull(cell), cell.Text == "" && (c.nullable || c.prefix != ""):
 		return append(out, "null"...), nil
 	case cell.Text == "":
-		if c.typ == "" && differInJSON(c.first, xlsx.Text) {
-			s.note(c, cell, row, "is empty and becomes an empty text; "+s.options.emptyAdvice()+" makes it null")
+		if c.typ == "" && differInJSON(c.firstKind, xlsx.Text) {
+			s.warnOnce(c, cell, row, "is empty and becomes an empty text; "+s.options.emptyAdvice()+" makes it null")
 		}
 	case cell.Kind == xlsx.Formula:
 		return nil, fmt.Errorf("has the formula %.80q, but no result; open the workbook in a spreadsheet program and save it again", cell.Text)
 	case cell.Note != "":
-		s.note(c, cell, row, cell.Note)
-	case c.typ == "" && differInJSON(c.first, cell.Kind):
-		s.note(c, cell, row, "has another type than the first cell of its column, and each keeps its own; --types gives the column one type")
-	case c.first == "":
-		c.first = cell.Kind
+		s.warnOnce(c, cell, row, cell.Note)
+	case c.typ == "" && differInJSON(c.firstKind, cell.Kind):
+		s.warnOnce(c, cell, row, "has another type than the first cell of its column, and each keeps its own; --types gives the column one type")
+	case c.firstKind == "":
+		c.firstKind = cell.Kind
 	}
 	if out, ok := s.appendTyped(out, c, cell); ok {
 		return out, nil
@@ -251,7 +251,7 @@ func (s *sheetSource) appendTyped(out []byte, c *sheetColumn, cell xlsx.Cell) ([
 		number, form := appendLocalNumber(out, text, ',')
 		return number, form.valid
 	case c.typ == Boolean:
-		return append(out, boolean(text)...), boolean(text) != ""
+		return append(out, booleanJSON(text)...), booleanJSON(text) != ""
 	case s.dates != nil && cell.Kind == xlsx.Text:
 		if date, ok := s.dates.appendISO(out, text); ok {
 			return date, true
@@ -260,8 +260,8 @@ func (s *sheetSource) appendTyped(out []byte, c *sheetColumn, cell xlsx.Cell) ([
 	return AppendString(out, cell.Text), ownType || cell.Kind == xlsx.Date || cell.Kind == xlsx.Timestamp
 }
 
-// note warns of the first cell of a column to which a remark applies.
-func (s *sheetSource) note(c *sheetColumn, cell xlsx.Cell, row int, remark string) {
+// warnOnce adds a warning about a cell, once for each column and remark.
+func (s *sheetSource) warnOnce(c *sheetColumn, cell xlsx.Cell, row int, remark string) {
 	if len(s.warned) > maxSheetWarnings || s.warned[c.name+remark] {
 		return
 	}

@@ -25,7 +25,7 @@ type Survey struct {
 type surveyedColumn struct {
 	present int64  // rows that have the member
 	nulls   bool   // some of them have null
-	kind    string // of the values that are not null: Number, Text, Boolean or anyJSON; empty while there are none
+	kind    string // the type of the non-null values: Number, Text, Boolean or anyJSON; empty while there are none
 }
 
 // Add surveys one row, which must be valid JSON. A row that is not an object counts as the member "value".

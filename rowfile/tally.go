@@ -10,7 +10,7 @@ type quoteLevel uint8
 
 const (
 	unquoted       quoteLevel = iota
-	forcedQuotes              // it holds the delimiter, so the quotes say nothing about its type
+	forcedQuotes              // the field contains the delimiter, so the quotes say nothing about its type
 	optionalQuotes            // the writer chose them
 )
 
@@ -24,7 +24,7 @@ func quotingOf(f field, delimiter byte) quoteLevel {
 	return optionalQuotes
 }
 
-// example is a value and its line.
+// example is a value and its line, for quoting in a warning.
 type example struct {
 	line int
 	text string
@@ -34,9 +34,8 @@ func exampleOf(text []byte, line int) example {
 	return example{line, strings.ToValidUTF8(string(text[:min(len(text), 40)]), "")}
 }
 
-// oddityOf names an invisible feature of a text, which makes it differ from a
-// text that looks the same. It returns "" if there is none.
-func oddityOf(text []byte) string {
+// describeInvisibleChars describes characters that make a text differ from one that looks the same. It returns "" if there are none.
+func describeInvisibleChars(text []byte) string {
 	switch {
 	case len(trimBlanks(text)) < len(text):
 		return "spaces around a value"
@@ -58,25 +57,25 @@ type valueGroup struct {
 
 // columnTally counts the values of a column that are not null.
 type columnTally struct {
-	groups []valueGroup
-	empty  int
-	dates  int    // values that fit the date format
-	oddity string // the first invisible feature found in a word; see oddityOf
-	odd    example
+	groups           []valueGroup
+	empty            int
+	dates            int    // values that fit the date format
+	invisibleChars   string // the first non-empty result of describeInvisibleChars
+	invisibleExample example
 }
 
 // tableTally counts the values of a table.
 type tableTally struct {
-	columns   []columnTally
-	delimiter byte
-	dates     *dateFormat
-	lastLine  int  // of the last record that is counted
-	anyBare   bool // a value has no quotes
-	marksText bool // a value has quotes that the syntax does not need
+	columns           []columnTally
+	delimiter         byte
+	dates             *dateFormat
+	lastLine          int  // the line of the last record added
+	hasUnquoted       bool // a value has no quotes
+	hasOptionalQuotes bool // a value has quotes that the syntax does not need
 }
 
 func (t *tableTally) add(rec *record) {
-	if t.lastLine = rec.line; rec.problem != nil || len(rec.fields) != len(t.columns) {
+	if t.lastLine = rec.line; rec.err != nil || len(rec.fields) != len(t.columns) {
 		return
 	}
 	for i := range rec.fields {
@@ -90,18 +89,18 @@ func (t *tableTally) add(rec *record) {
 			continue
 		}
 		kind, quotes := classify(text), quotingOf(*f, t.delimiter)
-		t.anyBare = t.anyBare || quotes == unquoted
-		if quotes == optionalQuotes && !t.marksText {
-			t.marksText = len(text) == len(f.text) && !bytes.ContainsAny(text, "\"\r\n")
+		t.hasUnquoted = t.hasUnquoted || quotes == unquoted
+		if quotes == optionalQuotes && !t.hasOptionalQuotes {
+			t.hasOptionalQuotes = len(text) == len(f.text) && !bytes.ContainsAny(text, "\"\r\n")
 		}
-		if t.dates != nil && t.dates.fits(text, kind) {
+		if t.dates != nil && t.dates.matches(text, kind) {
 			if column.dates++; !t.dates.compact {
 				kind = localDate
 			}
 		}
-		if kind == word && column.oddity == "" && (rec.nonASCII || len(text) < len(f.text)) {
-			if column.oddity = oddityOf(f.text); column.oddity != "" {
-				column.odd = exampleOf(f.text, rec.line)
+		if kind == otherText && column.invisibleChars == "" && (rec.nonASCII || len(text) < len(f.text)) {
+			if column.invisibleChars = describeInvisibleChars(f.text); column.invisibleChars != "" {
+				column.invisibleExample = exampleOf(f.text, rec.line)
 			}
 		}
 		column.add(kind, quotes, text, rec.line)
@@ -123,30 +122,30 @@ type profile struct {
 	columnTally
 	kinds   kindSet
 	total   int
-	quoting quoteLevel // the highest among the values whose quotes are disregarded
+	quoting quoteLevel // the highest level among the values whose quotes are ignored
 }
 
-// profile treats a number or a boolean as text if its level of quotes is above the given one.
-func (c columnTally) profile(disregarded quoteLevel) profile {
+// profile summarizes the tally. A number or a boolean counts as text if its quoteLevel is above ignoredQuotes.
+func (c columnTally) profile(ignoredQuotes quoteLevel) profile {
 	p := profile{columnTally: c}
 	p.groups = make([]valueGroup, len(c.groups))
 	for i, g := range c.groups {
-		if g.quoting <= disregarded {
+		if g.quoting <= ignoredQuotes {
 			p.quoting = max(p.quoting, g.quoting)
 		} else if numberKinds.has(g.kind) {
 			g.kind = quotedNumber
-		} else if g.kind == truthValue {
-			g.kind = word
+		} else if g.kind == booleanLiteral {
+			g.kind = otherText
 		}
 		p.groups[i], p.kinds, p.total = g, p.kinds|1<<g.kind, p.total+g.count
 	}
 	return p
 }
 
-func (p profile) any(kinds kindSet) bool { return p.kinds&kinds != 0 }
+func (p profile) hasAny(kinds kindSet) bool { return p.kinds&kinds != 0 }
 
-// only reports whether the column has values, and all are of these kinds.
-func (p profile) only(kinds kindSet) bool { return p.kinds != 0 && p.kinds&^kinds == 0 }
+// hasOnly reports whether the column has values, and all are of these kinds.
+func (p profile) hasOnly(kinds kindSet) bool { return p.kinds != 0 && p.kinds&^kinds == 0 }
 
 // count returns the number of values of these kinds, and the first of them.
 func (p profile) count(kinds kindSet) (n int, first example) {

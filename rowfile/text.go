@@ -32,10 +32,10 @@ func (r *Reader) openText(in Input, o Options) error {
 		return err
 	}
 	formatByName := formatOfName(in.Name)
-	switch format := cmp.Or(o.Format, text.format(formatByName)); {
+	switch format := cmp.Or(o.Format, text.detectFormat(formatByName)); {
 	case o.Sheet != "":
 		return errors.New("--sheet belongs to a workbook, and the input is text")
-	case format == CSV && len(o.Columns) == 0 && o.Above == nil && o.Delimiter == 0 && text.format(CSV) != CSV:
+	case format == CSV && len(o.Columns) == 0 && o.Above == nil && o.Delimiter == 0 && text.detectFormat(CSV) != CSV:
 		return errors.New("the input is JSON, not CSV: leave out --format, or give --format json")
 	case format == CSV:
 		r.detected.Format = CSV
@@ -51,9 +51,9 @@ func (r *Reader) openText(in Input, o Options) error {
 	}
 }
 
-// decode opens the text of an input.
-func (r *Reader) decode(in Input, option string) (*textInput, error) {
-	w, encoding, err := openEncoded(in.Stream, option)
+// decode returns the input as text. An empty encodingOption means that the encoding is detected.
+func (r *Reader) decode(in Input, encodingOption string) (*textInput, error) {
+	w, encoding, err := openEncoded(in.Stream, encodingOption)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (r *Reader) decode(in Input, option string) (*textInput, error) {
 		if err != nil {
 			return nil, err
 		}
-		w, _, err := openEncoded(second, option)
+		w, _, err := openEncoded(second, encodingOption)
 		return w, err
 	}
 	text.charset = &charset{name: encoding, lookahead: text.lookahead, onLegacy: func(line int, word string) {
@@ -111,13 +111,13 @@ func formatOfName(name string) string {
 	return ""
 }
 
-// format distinguishes CSV from JSON by the first characters. The file name decides an ambiguous case.
-func (t *textInput) format(formatByName string) string {
+// detectFormat distinguishes CSV from JSON by the first characters. The file name decides an ambiguous case.
+func (t *textInput) detectFormat(formatByName string) string {
 	if formatByName == JSON || formatByName == JSONL {
 		return formatByName
 	}
 	head := skipSpace(t.peek(headSize))
-	for size := 2 * headSize; len(skipSpace(head[min(1, len(head)):])) == 0 && size <= streamSample && t.err == nil; size *= 2 {
+	for size := 2 * headSize; len(skipSpace(head[min(1, len(head)):])) == 0 && size <= streamSampleBytes && t.err == nil; size *= 2 {
 		head = skipSpace(t.peek(size))
 	}
 	if len(head) == 0 {
@@ -161,8 +161,8 @@ func (t *textInput) utf8Row(text []byte, line int) ([]byte, error) {
 	return bytes.Clone(text), nil
 }
 
-// nextToken consumes white space and returns the next byte without consuming it.
-func (t *textInput) nextToken() (byte, error) {
+// peekToken consumes white space and returns the next byte without consuming it.
+func (t *textInput) peekToken() (byte, error) {
 	for {
 		rest := t.rest()
 		if token := skipSpace(rest); len(token) > 0 {
@@ -170,7 +170,7 @@ func (t *textInput) nextToken() (byte, error) {
 			return token[0], nil
 		}
 		t.advance(len(bytes.TrimSuffix(rest, []byte("\r")))) // it may be half of a CRLF
-		if err := t.more(); err != nil {
+		if err := t.fill(); err != nil {
 			return 0, err
 		}
 	}

@@ -10,24 +10,24 @@ import (
 type valueKind uint8
 
 const (
-	integer       valueKind = iota // 12
-	signedInteger                  // -12, 12E4
-	pointDecimal                   // 1.5
-	pointOrGroup                   // 1.234
-	pointGrouped                   // 1,234.5
-	commaGroups                    // 1,234,567
-	commaDecimal                   // 1,5
-	commaOrGroup                   // 1,234
-	commaGrouped                   // 1.234,5
-	pointGroups                    // 1.234.567
-	spaceGroups                    // 1 234
-	code                           // 01067, 10001-1234
-	truthValue                     // true
-	decorated                      // $80, 12 %, (0.25)
-	localDate                      // 31.01.2024, 31 Jan 2024
-	quotedNumber                   // "12" in a file that quotes to say that a value is text
-	word                           // any other text
-	valueKinds                     // the number of kinds
+	integer         valueKind = iota // 12
+	signedInteger                    // -12, 12E4
+	pointDecimal                     // 1.5
+	pointOrGroup                     // 1.234
+	pointGrouped                     // 1,234.5
+	commaGroups                      // 1,234,567
+	commaDecimal                     // 1,5
+	commaOrGroup                     // 1,234
+	commaGrouped                     // 1.234,5
+	pointGroups                      // 1.234.567
+	spaceGroups                      // 1 234
+	digitCode                        // 01067, 10001-1234
+	booleanLiteral                   // true
+	decoratedNumber                  // $80, 12 %, (0.25)
+	localDate                        // 31.01.2024, 31 Jan 2024
+	quotedNumber                     // "12" in a file that quotes to say that a value is text
+	otherText                        // any other text
+	numValueKinds                    // the number of kinds
 )
 
 // kindSet is a set of value kinds.
@@ -36,14 +36,14 @@ type kindSet uint32
 func (s kindSet) has(kind valueKind) bool { return s&(1<<kind) != 0 }
 
 const (
-	numberKinds   kindSet = 1<<code - 1
-	plainKinds    kindSet = 1<<integer | 1<<signedInteger | 1<<pointDecimal | 1<<pointOrGroup // numbers of JSON
-	surePoint     kindSet = 1<<pointDecimal | 1<<pointGrouped
-	sureComma     kindSet = 1<<commaDecimal | 1<<commaGrouped
-	needsPoint            = surePoint | 1<<commaGroups
-	needsComma            = sureComma | 1<<pointGroups
-	ambiguous     kindSet = 1<<pointOrGroup | 1<<commaOrGroup
-	groupsOfThree kindSet = 1<<commaGroups | 1<<pointGroups | 1<<spaceGroups // also addresses, lists and phone numbers
+	numberKinds     kindSet = 1<<digitCode - 1
+	jsonNumberKinds kindSet = 1<<integer | 1<<signedInteger | 1<<pointDecimal | 1<<pointOrGroup // valid JSON numbers
+	hasDecimalPoint kindSet = 1<<pointDecimal | 1<<pointGrouped
+	hasDecimalComma kindSet = 1<<commaDecimal | 1<<commaGrouped
+	needsPoint              = hasDecimalPoint | 1<<commaGroups                 // numbers only if the decimal sign is a point
+	needsComma              = hasDecimalComma | 1<<pointGroups                 // numbers only if the decimal sign is a comma
+	ambiguousKinds  kindSet = 1<<pointOrGroup | 1<<commaOrGroup                // the value depends on the decimal sign
+	groupsOfThree   kindSet = 1<<commaGroups | 1<<pointGroups | 1<<spaceGroups // may also be addresses, lists or phone numbers
 )
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
@@ -58,17 +58,17 @@ func skipDigits[T string | []byte](text T, at int) int {
 // classify returns the kind of a trimmed text that is not empty.
 func classify(text []byte) valueKind {
 	if c := text[0] | 0x20; c >= 'a' && c <= 'z' {
-		if boolean(text) != "" {
-			return truthValue
+		if booleanJSON(text) != "" {
+			return booleanLiteral
 		}
 		if len(text) >= 10 && len(text) <= 30 && isDigit(text[len(text)-1]) && isMonthFirstDate(text) {
 			return localDate
 		}
-		return word
+		return otherText
 	}
 	if skipDigits(text, 0) == len(text) {
 		if len(text) > 1 && text[0] == '0' || len(text) >= 300 && !isNumber(text) {
-			return code
+			return digitCode
 		}
 		return integer
 	}
@@ -85,11 +85,11 @@ func classify(text []byte) valueKind {
 		}
 		return pointDecimal
 	}
-	return classifyLocal(text)
+	return classifyLocalized(text)
 }
 
-// classifyLocal returns the kind of a text that does not begin with a letter and is not a JSON number.
-func classifyLocal(text []byte) valueKind {
+// classifyLocalized returns the kind of a text that does not begin with a letter and is not a JSON number.
+func classifyLocalized(text []byte) valueKind {
 	var buf [64]byte
 	_, point := appendLocalNumber(buf[:0], text, '.')
 	_, comma := appendLocalNumber(buf[:0], text, ',')
@@ -109,13 +109,13 @@ func classifyLocal(text []byte) valueKind {
 	case comma.valid:
 		return commaDecimal
 	case len(text) == 10 && skipDigits(text, 0) == 5 && text[5] == '-' && skipDigits(text, 6) == 10: // ZIP+4
-		return code
+		return digitCode
 	case isLocalDate(text):
 		return localDate
 	case isDecorated(text):
-		return decorated
+		return decoratedNumber
 	}
-	return word
+	return otherText
 }
 
 // IsNumber reports whether the text is a number by the grammar of JSON and
@@ -197,9 +197,9 @@ func groupSeparator(text []byte, decimal byte) string {
 
 const booleanSpellings = "booleans are true, True, TRUE, false, False and FALSE"
 
-// boolean returns the JSON for the common spellings of true and false, and ""
+// booleanJSON returns the JSON for the common spellings of true and false, and ""
 // for other texts.
-func boolean(text []byte) string {
+func booleanJSON(text []byte) string {
 	switch string(text) {
 	case "true", "True", "TRUE":
 		return "true"

@@ -11,9 +11,9 @@ import (
 type window struct {
 	in   io.Reader
 	buf  []byte
-	pos  int   // of the first byte that is not consumed
-	line int   // of that byte, as an editor counts: LF, CRLF and CR each end a line
-	err  error // with which the input ended
+	pos  int   // offset of the first unconsumed byte
+	line int   // line number at pos; LF, CRLF and CR each end a line
+	err  error // the error that ended the input
 }
 
 const minWindow = 64 << 10
@@ -25,8 +25,8 @@ func windowOf(text []byte, line int) *window { return &window{buf: text, line: l
 
 func (w *window) rest() []byte { return w.buf[w.pos:] }
 
-// final reports whether the window holds the rest of an input that ended without an error.
-func (w *window) final() bool { return w.err != nil && errors.Is(w.err, io.EOF) }
+// reachedEOF reports whether the window holds the rest of an input that ended without an error.
+func (w *window) reachedEOF() bool { return w.err != nil && errors.Is(w.err, io.EOF) }
 
 // peek returns the next n bytes, or fewer if the input ends before.
 func (w *window) peek(n int) []byte {
@@ -45,10 +45,9 @@ func (w *window) peek(n int) []byte {
 	return w.rest()[:min(n, len(w.rest()))]
 }
 
-// more extends the window, or returns the error that ended the input. It
-// doubles a long unconsumed rest, so that reparsing that after each call takes
-// linear time.
-func (w *window) more() error {
+// fill extends the window, or returns the error that ended the input. If many bytes are unconsumed it doubles them, so that a
+// caller that reparses them after each call takes linear time overall.
+func (w *window) fill() error {
 	if w.err != nil {
 		return w.err
 	}
@@ -61,7 +60,7 @@ func (w *window) more() error {
 	return nil
 }
 
-// advance consumes n bytes that do not end between the CR and the LF of a pair.
+// advance consumes n bytes. They must not end between the CR and the LF of a CRLF.
 func (w *window) advance(n int) {
 	w.line += countLines(w.rest()[:n])
 	w.pos += n
@@ -76,7 +75,8 @@ func countLines(text []byte) int {
 	return n
 }
 
-// indexLineEnd finds the first CR or LF. It searches in steps, because a text may have only one of the two.
+// indexLineEnd returns the index of the first CR or LF, or -1. It searches in chunks, so that a text with only one of the two
+// is not scanned to its end.
 func indexLineEnd(text []byte) int {
 	const step = 512
 	for from := 0; from < len(text); from += step {
@@ -114,8 +114,8 @@ func (w *window) nextLine() (line []byte, tooLong bool, err error) {
 		rest := w.rest()
 		end, next := indexLineEnd(rest), -1
 		if end >= 0 {
-			next = afterLineEnd(rest, end, w.final())
-		} else if w.final() && (len(rest) > 0 || tooLong) {
+			next = afterLineEnd(rest, end, w.reachedEOF())
+		} else if w.reachedEOF() && (len(rest) > 0 || tooLong) {
 			end, next = len(rest), len(rest)
 		}
 		if next >= 0 {
@@ -126,7 +126,7 @@ func (w *window) nextLine() (line []byte, tooLong bool, err error) {
 		if len(rest) > MaxRow+1 || tooLong && len(rest) > 0 {
 			w.pos, tooLong = w.pos+len(rest)-1, true // the last byte may be half of a CRLF
 		}
-		if err := w.more(); err != nil {
+		if err := w.fill(); err != nil {
 			return nil, false, err
 		}
 	}

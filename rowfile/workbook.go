@@ -10,15 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile/xlsx"
 )
 
-// maxSheetHead bounds the texts of the rows that are read ahead to find the header.
-const maxSheetHead = 4 << 20
+// maxSheetHeadBytes bounds the texts of the rows that are read ahead to find the header.
+const maxSheetHeadBytes = 4 << 20
 
 // openWorkbook reads one sheet of a workbook.
 func (r *Reader) openWorkbook(parts xlsx.Parts, tempDir string, o Options) error {
-	if err := o.checkFor(XLSX, "key", "sheet", "columns", "skip-lines", "null", "from-prefix", "to-prefix", "types", "date-format"); err != nil {
+	if err := o.checkApplicable(XLSX, "key", "sheet", "columns", "skip-lines", "null", "from-prefix", "to-prefix", "types", "date-format"); err != nil {
 		return err
 	}
-	book, err := xlsx.Open(parts, xlsx.Temp{Dir: tempDir, Reserve: o.budget().ReserveDisk})
+	book, err := xlsx.Open(parts, xlsx.TempStorage{Dir: tempDir, Reserve: o.budget().ReserveDisk})
 	if err != nil {
 		return err
 	}
@@ -81,14 +81,14 @@ func (s *sheetSource) open(book *xlsx.Workbook, sheet xlsx.Sheet) error {
 	if err != nil {
 		return err
 	}
-	head, err := readHead(rows, s.above())
+	head, err := readHead(rows, s.linesToSkip())
 	if err != nil {
 		return err
 	}
 	for _, row := range head {
 		s.reader.detected.SheetWidth = max(s.reader.detected.SheetWidth, row.Cells[len(row.Cells)-1].Column+1)
 	}
-	names, last := s.options.Columns, s.above()
+	names, last := s.options.Columns, s.linesToSkip()
 	if len(names) == 0 {
 		if names, last, err = s.readHeader(head, merges); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (s *sheetSource) open(book *xlsx.Workbook, sheet xlsx.Sheet) error {
 // openBody applies the rules of CSV for empty rows and repeated headers to the rows below the header.
 func (s *sheetSource) openBody(names []string, header int, head []xlsx.Row, rows *xlsx.Rows) *bodyReader {
 	left := max(slices.IndexFunc(names, func(name string) bool { return name != "" }), 0)
-	in := &sheetRecords{head: head, rows: rows, options: &s.options, last: header, left: left, width: len(names)}
+	in := &sheetRecords{head: head, rows: rows, options: &s.options, lastRow: header, left: left, width: len(names)}
 	return &bodyReader{source: in, names: names[left:]}
 }
 
@@ -127,9 +127,9 @@ type sheetRecords struct {
 	head        []xlsx.Row // read ahead
 	rows        *xlsx.Rows
 	options     *Options
-	last        int // the number of the last row that was passed
-	left, width int // the first column of the table, and the one after its last
-	size        int64
+	lastRow     int   // the number of the last row consumed
+	left, width int   // the first column of the table, and the one after its last
+	size        int64 // expanded bytes so far, for Options.MaxExpanded
 	record      record
 }
 
@@ -150,16 +150,16 @@ func (s *sheetRecords) next() (*record, error) {
 		if err := s.options.checkExpanded(s.size); err != nil {
 			return nil, err
 		}
-		if row.Number > s.last {
+		if row.Number > s.lastRow {
 			s.head = append(s.head, row)
 		}
 	}
 	row := s.head[0]
-	if row.Number > s.last+1 && s.width-s.left > 1 { // one empty line stands for a gap, which sets notes off from the table
-		s.last = row.Number - 1
-		return &record{line: s.last, fields: []field{{}}}, nil
+	if row.Number > s.lastRow+1 && s.width-s.left > 1 { // one empty line stands for a gap, which sets notes off from the table
+		s.lastRow = row.Number - 1
+		return &record{line: s.lastRow, fields: []field{{}}}, nil
 	}
-	s.head[0], s.head, s.last = xlsx.Row{}, s.head[1:], row.Number
+	s.head[0], s.head, s.lastRow = xlsx.Row{}, s.head[1:], row.Number
 	left := min(s.left, row.Cells[0].Column)
 	fields := append(s.record.fields[:0], make([]field, max(s.width, row.Cells[len(row.Cells)-1].Column+1)-left)...)
 	for _, cell := range row.Cells {
@@ -169,7 +169,7 @@ func (s *sheetRecords) next() (*record, error) {
 	return &s.record, nil
 }
 
-func (s *sheetSource) above() int {
+func (s *sheetSource) linesToSkip() int {
 	if s.options.Above == nil {
 		return 0
 	}
@@ -178,7 +178,7 @@ func (s *sheetSource) above() int {
 
 // readHead reads the rows in which the header is looked for.
 func readHead(rows *xlsx.Rows, above int) (head []xlsx.Row, err error) {
-	for size := 0; len(head) < headerRecords && size < maxSheetHead; {
+	for size := 0; len(head) < maxHeaderScanRecords && size < maxSheetHeadBytes; {
 		row, err := rows.Next()
 		if err == io.EOF {
 			break
@@ -239,7 +239,7 @@ func headRecords(head []xlsx.Row, left int) [][]string {
 	for _, row := range head {
 		width = max(width, row.Cells[len(row.Cells)-1].Column+1-left)
 	}
-	records := make([][]string, min(head[len(head)-1].Number-first+1, headerRecords))
+	records := make([][]string, min(head[len(head)-1].Number-first+1, maxHeaderScanRecords))
 	for i := range records {
 		records[i] = make([]string, width)
 	}
@@ -257,11 +257,11 @@ func headRecords(head []xlsx.Row, left int) [][]string {
 // its merged cells spans several names, and the row below has no numbers other
 // than years. A merged title differs in being alone in its row.
 func isGroupRow(merges []xlsx.Range, row, left int, upper, lower []string) bool {
-	if filled(upper) < 2 || slices.ContainsFunc(lower, func(cell string) bool { return beginsWithDigit(cell) && !isYear(cell) }) {
+	if countNonBlank(upper) < 2 || slices.ContainsFunc(lower, func(cell string) bool { return beginsWithDigit(cell) && !isYear(cell) }) {
 		return false
 	}
 	return slices.ContainsFunc(merges, func(m xlsx.Range) bool {
 		from, to := m.Left-left, min(m.Right-left+1, len(lower))
-		return m.Top == row && m.Bottom == row && from >= 0 && from < to && upper[from] != "" && filled(lower[from:to]) > 1
+		return m.Top == row && m.Bottom == row && from >= 0 && from < to && upper[from] != "" && countNonBlank(lower[from:to]) > 1
 	})
 }

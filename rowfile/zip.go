@@ -18,22 +18,22 @@ const maxZipDirectory = 16 << 20
 
 // archive is a zip file.
 type archive struct {
-	files    []*zip.File
-	byName   map[string]*zip.File // keyed in lower case, because part names ignore case
-	what     string               // the subject of messages
-	options  *Options
-	opened   map[*zip.File]bool // the parts of a workbook that were read
-	expanded int64              // their bytes
+	files       []*zip.File
+	byName      map[string]*zip.File // keyed in lower case, because part names ignore case
+	description string               // names the archive in error messages
+	options     *Options
+	opened      map[*zip.File]bool // the parts of a workbook that were read
+	expanded    int64              // their bytes
 }
 
 // zipInput wraps read errors in inputError, and limits the bytes that are read for the central directory.
 type zipInput struct {
-	at   io.ReaderAt
-	left int64
+	at        io.ReaderAt
+	remaining int64
 }
 
 func (z *zipInput) ReadAt(p []byte, offset int64) (int, error) {
-	if z.left -= int64(len(p)); z.left < 0 {
+	if z.remaining -= int64(len(p)); z.remaining < 0 {
 		return 0, inputError{errors.New("the zip archive has too many files; pack the data file alone")}
 	}
 	n, err := z.at.ReadAt(p, offset)
@@ -49,15 +49,15 @@ func (r *Reader) openZip(in Input, o Options) error {
 	if err != nil {
 		return err
 	}
-	input := &zipInput{at: in.At, left: maxZipDirectory}
+	input := &zipInput{at: in.At, remaining: maxZipDirectory}
 	directory, err := zip.NewReader(input, in.Size)
 	if errors.Is(err, zip.ErrFormat) {
 		return errors.New("the zip archive or workbook is cut off or damaged: the list of files at its end can't be read; copy or download it again")
 	} else if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // no name is used as a path here
 		return decodingError("the zip archive or workbook", err)
 	}
-	input.left = math.MaxInt64
-	a := &archive{files: directory.File, byName: map[string]*zip.File{}, what: "the zip archive", options: &o}
+	input.remaining = math.MaxInt64
+	a := &archive{files: directory.File, byName: map[string]*zip.File{}, description: "the zip archive", options: &o}
 	for _, f := range a.files {
 		f.Name = strings.ToValidUTF8(strings.ReplaceAll(f.Name, `\`, "/"), "\ufffd")
 		a.byName[strings.ToLower(f.Name)] = f
@@ -66,7 +66,7 @@ func (r *Reader) openZip(in Input, o Options) error {
 	case has("xl/workbook.bin"):
 		return errors.New("the input is a binary Excel workbook (.xlsb): save it as .xlsx or as CSV")
 	case has("_rels/.rels") && slices.ContainsFunc(a.files, func(f *zip.File) bool { return strings.HasPrefix(strings.ToLower(f.Name), "xl/") }):
-		a.what, a.opened = "the workbook", map[*zip.File]bool{}
+		a.description, a.opened = "the workbook", map[*zip.File]bool{}
 		return r.openWorkbook(a.openPart, in.TempDir, o)
 	case has("_rels/.rels"):
 		return errors.New("the input is an Office document, but no workbook: save its table as .xlsx or as CSV")
@@ -153,12 +153,12 @@ func isDescriptionName(name string) bool {
 
 func (a *archive) open(f *zip.File) (io.Reader, error) {
 	if f.Flags&1 != 0 {
-		return nil, fmt.Errorf("%q in %s is encrypted; unpack it with its password first", f.Name, a.what)
+		return nil, fmt.Errorf("%q in %s is encrypted; unpack it with its password first", f.Name, a.description)
 	}
 	if err := a.options.checkExpanded(int64(min(f.UncompressedSize64, math.MaxInt64))); err != nil {
 		return nil, err
 	}
-	e := &expansion{what: fmt.Sprintf("%q in %s", f.Name, a.what), options: a.options}
+	e := &limitedDecoder{what: fmt.Sprintf("%q in %s", f.Name, a.description), options: a.options}
 	var err error
 	switch e.decoder, err = f.Open(); { // closing it would only return a buffer to a pool
 	case errors.Is(err, zip.ErrAlgorithm):
@@ -185,7 +185,7 @@ func (a *archive) openPart(name string) (io.Reader, error) {
 	return a.open(f)
 }
 
-// quotedList names the first entries of a list.
+// quotedList formats the first 20 names, in quotes, for a message.
 func quotedList(names []string) string {
 	const shown = 20
 	var quoted []string

@@ -17,7 +17,7 @@ import (
 
 const (
 	lotsName = "lots"
-	lots     = 12
+	lotCount = 12
 )
 
 func lotKey(n int) string { return fmt.Sprintf("l%02d", n) }
@@ -31,8 +31,8 @@ func (w *world) planAuctions() {
 			return
 		}
 		if list := w.writable(); len(list) > 0 {
-			s, currentLot := pick(&rng, list), int(w.now*lots/(w.cfg.Duration.Microseconds()+1))
-			if key := lotKey(min(currentLot, lots-1)); rng.chance(5) {
+			s, currentLot := pick(&rng, list), int(w.now*lotCount/(w.cfg.Duration.Microseconds()+1))
+			if key := lotKey(min(currentLot, lotCount-1)); rng.chance(5) {
 				s.sealLot(key)
 			} else {
 				s.bid(key, rng.split())
@@ -76,7 +76,7 @@ func (s *site) checkLots() {
 	}
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
-	for n := range lots {
+	for n := range lotCount {
 		result, err := v.Increase(lotsName, lotKey(n), "high")
 		switch codeOf(err) {
 		case "":
@@ -91,7 +91,7 @@ func (s *site) checkLots() {
 			s.w.count.Finals++
 			s.w.report.Now = s.w.now
 			amount, _ := result.Value.Int64()
-			s.w.ledger.Final(s.book(), lotsName, lotKey(n), amount)
+			s.w.ledger.CheckAuctionResult(s.book(), lotsName, lotKey(n), amount)
 		}
 	}
 }

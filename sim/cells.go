@@ -21,7 +21,7 @@ import (
 
 const cellKeys = 400 // enough for a deleted range to be logged as a range
 
-// cellWriter is one location's part in the workload.
+// cellWriter runs the workload at one location.
 type cellWriter struct {
 	subscriber
 	busy map[string]bool // the partitions whose step is being committed
@@ -33,6 +33,7 @@ func newCellWriter(rng random, s *site) *cellWriter {
 	return k
 }
 
+// act checks the table of a random partition, may change or claim the partition, and schedules its next call.
 func (k *cellWriter) act() {
 	if k.s.w.healed {
 		return
@@ -49,8 +50,8 @@ func (k *cellWriter) act() {
 		return
 	}
 	defer func() { _ = v.Close() }()
-	part := pick(&k.rng, k.all())
-	stored, owned := k.owned(v, part)
+	part := pick(&k.rng, k.allPartitions())
+	stored, owned := k.loadPartition(v, part)
 	switch table := k.checkedTable(v, coll, stored); {
 	case table == nil || k.busy[part.Name]:
 	case owned:
@@ -64,7 +65,7 @@ func (k *cellWriter) tableID(coll *fabric.Collection, p storedPartition) fabric.
 	return fabric.SubscriptionTable(fabric.SubscriptionKey(coll, k.name), k.name, p.Name)
 }
 
-// checkedTable opens the table of a partition. It returns nil if the cells are not those that the partition's last step has left.
+// checkedTable opens the table of a partition. It reports a violation and returns nil if the cells do not match the stored summary.
 func (k *cellWriter) checkedTable(v *fabric.View, coll *fabric.Collection, p storedPartition) *state.Table {
 	table, err := k.core.Streams().Tables().Open(v, k.tableID(coll, p))
 	if err == nil && (len(p.state) > 0 || table.Bytes() > 0) {
@@ -88,6 +89,7 @@ func summarizeCells(table *state.Table) []byte {
 	return fmt.Appendf(nil, "%d bytes with the hash %x", table.Bytes(), xxhash.Sum64(all))
 }
 
+// step commits random changes to the table, together with its new summary.
 func (k *cellWriter) step(table *state.Table, coll *fabric.Collection, p storedPartition) {
 	key := func() []byte { return fmt.Appendf(nil, "%03d", k.rng.below(cellKeys)) }
 	if k.rng.chance(10) {
@@ -119,8 +121,8 @@ func (k *cellWriter) checkFinal() {
 	v := k.core.NewView(k.s.wall())
 	defer func() { _ = v.Close() }()
 	coll, _ := v.Collection(k.stream)
-	for _, part := range k.all() {
-		stored, _ := k.owned(v, part)
+	for _, part := range k.allPartitions() {
+		stored, _ := k.loadPartition(v, part)
 		k.checkedTable(v, coll, stored)
 	}
 	if n := k.s.count(layout.NewKeys(fabricNumber).Space(nil, layout.Stripping), nil); n > 0 {

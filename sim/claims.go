@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// tamperClaims applies the mutants (injected bugs) that corrupt the members' progress reports (claims) in a message to a location.
+// tamperClaims applies the mutants (injected bugs) that corrupt the members' progress reports (claims) in a replication.Beat,
+// the heartbeat message that carries them.
 func (w *world) tamperClaims(s, from *site, msg replication.Message) replication.Message {
 	b, ok := msg.(replication.Beat)
 	if !ok {

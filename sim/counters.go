@@ -116,7 +116,7 @@ func (s *site) checkShop(v *fabric.View) {
 	for _, key := range s.w.ledger.Places("", c.Name, c.Generation) {
 		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})
 		got, _ := r.Value.Int64()
-		want, _ := check.Sum(s.w.ledger, c.Name, c.Generation, key, stockField, s.w.ledger.Holding(v.Vector()))
+		want, _ := check.CounterState(s.w.ledger, c.Name, c.Generation, key, stockField, s.w.ledger.Holding(v.Vector()))
 		if err != nil || got != want {
 			s.w.fail(check.Bounds, s, "the stock of %s is %d, all changes add up to %d, %v", key, got, want, err)
 		}
@@ -147,14 +147,14 @@ func (w *world) tamperRights(s *site, p *fabric.Prepared) {
 		}
 		for _, to := range w.sites {
 			if to.up && to.self == c.Ops[0].To && len(to.flight) == 0 && len(to.open) == 0 {
-				to.credit(shop, c, s.self)
+				to.creditEscrowEarly(shop, c, s.self)
 			}
 		}
 	}
 }
 
-// credit adds escrow at a location before the entry that transfers it is applied there.
-func (s *site) credit(shop *fabric.Collection, c *codec.Change, from clock.Origin) {
+// creditEscrowEarly adds escrow at a location before the entry that transfers it is applied there.
+func (s *site) creditEscrowEarly(shop *fabric.Collection, c *codec.Change, from clock.Origin) {
 	v := s.core.NewView(s.wall())
 	localShop, ok := v.Collection(shopName)
 	_ = v.Close()

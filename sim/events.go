@@ -1,12 +1,12 @@
 package sim
 
-// hasExpiry reports whether the documents of a collection expire. With Config.Events such a collection publishes its changes, so its
-// expired documents are removed by transactions.
+// hasExpiry reports whether the documents of one of the simulator's collections expire. With Config.Events such a collection
+// publishes its changes, so its expired documents are removed by transactions.
 func hasExpiry(collection string) bool {
 	return collection == "kv" || collection == "ttl" || collection == "late"
 }
 
-// removeExpired removes the expired documents whose expiry this location publishes.
+// removeExpired removes the expired documents for which this location must publish the expiry event.
 func (s *site) removeExpired() {
 	if !s.w.cfg.Events || !s.serves() || s.timing.bad {
 		return
@@ -17,5 +17,5 @@ func (s *site) removeExpired() {
 		return
 	}
 	s.w.count.Lapsed += uint64(len(writes))
-	s.remove(writes)
+	s.submitRemovals(writes)
 }

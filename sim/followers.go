@@ -18,9 +18,9 @@ type follower struct {
 	rng     random
 	name    string
 	site    *site
-	stays   bool // it moves only when its location is gone
+	pinned  bool // it switches location only when its own stops serving
 	token   string
-	docs    map[string]string // served text by id
+	docs    map[string]string // by id: the JSON of each document as clients get it
 	visited map[string]bool   // the incarnations (a location from its join to its removal) that it has read from
 	log     []string          // the changes received, if tracing is on
 }
@@ -29,7 +29,7 @@ type follower struct {
 func (w *world) planFollowers() {
 	rng := w.rng // a copy, so that readers do not change the other random events
 	for i, name := range []string{"one that stays", "one that moves", "one that restarts"} {
-		f := &follower{w: w, rng: rng.split(), name: name, site: w.sites[i%len(w.sites)], stays: i == 0, token: "start", docs: map[string]string{}, visited: map[string]bool{}}
+		f := &follower{w: w, rng: rng.split(), name: name, site: w.sites[i%len(w.sites)], pinned: i == 0, token: "start", docs: map[string]string{}, visited: map[string]bool{}}
 		w.copies = append(w.copies, f)
 		w.after(f.rng.between(100_000, 900_000), f.act)
 		if i == 2 {
@@ -38,8 +38,9 @@ func (w *world) planFollowers() {
 	}
 }
 
+// act may switch to another location, reads the feed there, and schedules its next call.
 func (f *follower) act() {
-	if list := f.w.serving(); len(list) > 0 && (!f.site.serves() || !f.stays && f.rng.chance(15)) {
+	if list := f.w.serving(); len(list) > 0 && (!f.site.serves() || !f.pinned && f.rng.chance(15)) {
 		f.site = pick(&f.rng, list)
 	}
 	if slices.ContainsFunc(f.w.gone, func(incarnation string) bool { return f.visited[incarnation] }) {
@@ -51,7 +52,7 @@ func (f *follower) act() {
 	f.w.after(f.rng.between(50_000, 1_500_000), f.act)
 }
 
-// read applies all that the feed has after the token.
+// read applies all available feed messages after the token.
 func (f *follower) read() {
 	since, err := fabric.ParseToken(f.token)
 	if err != nil {
@@ -80,7 +81,7 @@ func (f *follower) read() {
 
 // follows reports whether the reader copies a collection. It skips the local one, which differs by location.
 func (f *follower) follows(collection string) bool {
-	return collection != "local" && (f.stays || !slices.Contains(linkedNames(), collection))
+	return collection != "local" && (f.pinned || !slices.Contains(linkedNames(), collection))
 }
 
 func (f *follower) apply(m *fabric.Message) {

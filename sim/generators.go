@@ -29,7 +29,8 @@ func (w *world) tamperGenerators(s *site, origin clock.Origin, after clock.Time,
 	})
 }
 
-// tamperPast is a mutant that forgets the dependencies of a remote entry as soon as a later one has arrived.
+// tamperPast is a mutant that forgets the dependencies of a remote entry as soon as a later one has arrived. past is the
+// context that is needed to decode the origin's entries after the time at.
 func (w *world) tamperPast(s *site, origin clock.Origin, at clock.Time, past codec.Past) codec.Past {
 	if w.mutant == "forgotten-dependencies" && origin != s.self && at < (store{s}).Progress().Vector.At(origin) {
 		past.Deps = nil

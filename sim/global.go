@@ -25,14 +25,14 @@ import (
 // exactly one document. Exactly the poison messages become dead letters ("faults"), after some attempts. A second subscription sends the requests.
 
 const (
-	tasksName        = "tasks"
-	doneName         = "done"
-	requestsName     = "requests"
-	workersName      = "crew"   // the subscription of tasks
-	senderName       = "sender" // the subscription of requests
-	consumerWindow   = 20
-	consumerAttempts = 3
-	sharedRetention  = time.Hour
+	tasksName            = "tasks"
+	doneName             = "done"
+	requestsName         = "requests"
+	tasksSubscription    = "crew"   // the subscription of tasks
+	requestsSubscription = "sender" // the subscription of requests
+	consumerWindow       = 20
+	consumerAttempts     = 3
+	sharedRetention      = time.Hour
 )
 
 func (w *world) globalCollections() []fabric.CollectionSpec {
@@ -58,17 +58,17 @@ type consumerGroup struct {
 // which resumes when a commit is durable or messages may have arrived.
 type consumerPartition struct {
 	storedPartition
-	k       *consumerGroup
-	start   *partition.Tracker // as of begin; selects the messages to deliver
-	tracker *partition.Tracker // as of the last commit
-	machine *subscription.Machine
-	held    map[subscription.ID]task // the messages that machine holds
-	next    func() (struct{}, bool)
-	stop    func()
-	pause   func(struct{}) bool
-	running bool // Run is executing
-	busy    bool // it waits for a commit
-	results int  // counts the keys that result has made
+	k              *consumerGroup
+	initialTracker *partition.Tracker // as of begin; selects the messages to deliver
+	tracker        *partition.Tracker // as of the last commit
+	machine        *subscription.Machine
+	held           map[subscription.ID]task // the messages that machine holds
+	resume         func() (struct{}, bool)
+	stop           func()
+	yield          func(struct{}) bool
+	running        bool // Run is executing
+	committing     bool // it waits for a commit
+	resultSeq      int  // makes the keys from resultKey unique
 }
 
 // task is a message for package consumer.
@@ -79,19 +79,20 @@ type task struct {
 	failed  int // earlier failed attempts
 }
 
-func (t *task) poison() bool { return strings.HasSuffix(t.payload, "!") }
+func (t *task) isPoison() bool { return strings.HasSuffix(t.payload, "!") }
 
 var errPoison = errors.New("the message is poison")
 
 // planGlobal starts the consumers of a location.
 func (w *world) planGlobal(s *site) {
-	for _, spec := range []subscriptionSpec{{tasksName, workersName, 0}, {requestsName, senderName, 0}} {
+	for _, spec := range []subscriptionSpec{{tasksName, tasksSubscription, 0}, {requestsName, requestsSubscription, 0}} {
 		k := &consumerGroup{subscriber: subscriber{subscriptionSpec: spec, s: s, rng: w.rng.split(), connected: s.index%2 == 0}}
 		w.consumerGroups = append(w.consumerGroups, k)
 		w.after(k.rng.between(500_000, 1_000_000), k.act)
 	}
 }
 
+// act may connect or disconnect the consumers and publish tasks. It then runs the partitions that the location owns, and schedules its next call.
 func (k *consumerGroup) act() {
 	defer k.s.w.after(k.nextPause(), k.act)
 	if !k.s.serves() || k.s.timing.bad {
@@ -111,20 +112,20 @@ func (k *consumerGroup) act() {
 	if k.rng.chance(20) {
 		k.checkResults(v, nil)
 	}
-	for _, part := range k.all() {
+	for _, part := range k.allPartitions() {
 		if k.core != k.s.core || !k.s.serves() { // a commit has found the disk broken
 			return
 		}
-		stored, owned := k.owned(v, part)
+		stored, owned := k.loadPartition(v, part)
 		p := k.parts[part.Name]
-		if p != nil && !p.busy && (!owned || !k.connected || p.term != stored.term) {
+		if p != nil && !p.committing && (!owned || !k.connected || p.term != stored.term) {
 			k.drop(p) // unacknowledged messages are delivered again
 			p = nil
 		}
 		if owned && k.connected && p == nil {
 			p = k.begin(v, coll, stored)
 		}
-		if p != nil && !p.busy {
+		if p != nil && !p.committing {
 			p.run()
 		}
 	}
@@ -144,7 +145,7 @@ func (k *consumerGroup) drop(p *consumerPartition) {
 	delete(k.parts, p.Name)
 }
 
-// publish publishes some messages.
+// publish publishes one to three tasks, each of which may be poison.
 func (k *consumerGroup) publish() {
 	n := 1 + k.rng.below(3)
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, n)
@@ -168,14 +169,14 @@ func (k *consumerGroup) begin(v *fabric.View, coll *fabric.Collection, stored st
 	if err != nil {
 		k.s.w.fail(check.Delivery, k.s, "continuing with the partition %s: %v", stored.Name, err)
 	}
-	p := &consumerPartition{storedPartition: stored, k: k, start: t, tracker: t, held: map[subscription.ID]task{}}
+	p := &consumerPartition{storedPartition: stored, k: k, initialTracker: t, tracker: t, held: map[subscription.ID]task{}}
 	p.machine = subscription.New(subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Second, Window: 2 * consumerWindow}, position)
-	p.machine.Tried(failed)
+	p.machine.RestoreAttempts(failed)
 	if err := p.machine.Join(workerID, consumerWindow); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "joining: %v", err)
 	}
-	p.next, p.stop = iter.Pull(func(yield func(struct{}) bool) {
-		p.pause = yield
+	p.resume, p.stop = iter.Pull(func(yield func(struct{}) bool) {
+		p.yield = yield
 		err := runner.Run(context.Background(), p, consumerWindow)
 		if !errors.Is(err, runner.ErrUnavailable) {
 			k.s.w.fail(check.Delivery, k.s, "the partition %s does not continue: %v", stored.Name, err)
@@ -188,7 +189,7 @@ func (k *consumerGroup) begin(v *fabric.View, coll *fabric.Collection, stored st
 // run resumes the coroutine until it has to wait. If the coroutine ends, run forgets the partition, which may now have another owner.
 func (p *consumerPartition) run() {
 	p.running = true
-	_, running := p.next()
+	_, running := p.resume()
 	if p.running = false; !running && p.k.parts[p.Name] == p {
 		delete(p.k.parts, p.Name)
 	}
@@ -200,7 +201,7 @@ func (p *consumerPartition) Receive(_ context.Context, limit int) ([]task, error
 		if got := p.take(limit); len(got) > 0 {
 			return got, nil
 		}
-		if !p.pause(struct{}{}) {
+		if !p.yield(struct{}{}) {
 			return nil, runner.ErrUnavailable
 		}
 	}
@@ -230,7 +231,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
 		for i := b.First; r.Next(&m); i++ {
 			id := subscription.ID{Number: b.Number, Index: i}
-			if (wanted[id] || len(requested) == 0 && after.Less(id) && len(offered) < room) && p.start.Wanted(b.Stamp, i, nil) {
+			if (wanted[id] || len(requested) == 0 && after.Less(id) && len(offered) < room) && p.initialTracker.Wanted(b.Stamp, i, nil) {
 				offered = append(offered, subscription.Message{ID: id})
 				p.held[id] = task{id: id, name: messageName(b.Stamp, int(i)), payload: string(m.Payload)}
 			}
@@ -266,13 +267,13 @@ func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(list))
 	for i := range list {
 		m := &list[i]
-		if m.poison() && k.s.w.mutant == "shared-attempts" {
+		if m.isPoison() && k.s.w.mutant == "shared-attempts" {
 			return p.failAll(ctx, list)
 		}
-		if m.poison() {
+		if m.isPoison() {
 			return errPoison
 		}
-		result := p.result(m, "done")
+		result := p.resultKey(m, "done")
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, doneName, result, value.Object()))
 		batch = codec.AppendMessage(batch, &codec.Message{Payload: []byte(result)})
 		if k.s.w.mutant == "early-requests" {
@@ -293,10 +294,10 @@ func (p *consumerPartition) failAll(ctx context.Context, list []task) error {
 	return nil
 }
 
-// result returns the key of the document that records the outcome of a message. Each attempt gets a different key.
-func (p *consumerPartition) result(m *task, kind string) string {
-	p.results++
-	return fmt.Sprint(m.name, ":", kind, ":", m.payload, ":", p.k.s.name, ":", p.k.s.life, ":", p.term, ":", p.results)
+// resultKey returns the key of the document that records the outcome of a message. Each attempt gets a different key.
+func (p *consumerPartition) resultKey(m *task, kind string) string {
+	p.resultSeq++
+	return fmt.Sprint(m.name, ":", kind, ":", m.payload, ":", p.k.s.name, ":", p.k.s.life, ":", p.term, ":", p.resultSeq)
 }
 
 // Failed implements consumer.Steps. After the last attempt the message becomes a dead letter.
@@ -310,7 +311,7 @@ func (p *consumerPartition) Failed(_ context.Context, m task, cause error) error
 		}
 		return p.acknowledge(fabric.Transaction{}, nil)
 	}
-	return p.acknowledge(fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, doneName, p.result(&m, "fault"), value.Object())}}, []task{m})
+	return p.acknowledge(fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, doneName, p.resultKey(&m, "fault"), value.Object())}}, []task{m})
 }
 
 // acknowledge commits the results of messages, and advances the partition in the same transaction. It fails at random, as if the disk
@@ -341,7 +342,7 @@ func (p *consumerPartition) acknowledge(t fabric.Transaction, list []task) error
 		doc := value.Object(value.Member{Name: "reached", Value: value.String(fabric.CheckpointText(&reached))})
 		t.Writes, t.Positions = append(t.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, key, doc)), nil
 	}
-	if !p.committed(t) {
+	if !p.commitAndWait(t) {
 		return runner.ErrUnavailable
 	}
 	for i := range list {
@@ -354,16 +355,16 @@ func (p *consumerPartition) acknowledge(t fabric.Transaction, list []task) error
 	return nil
 }
 
-// committed commits a transaction, and waits for its outcome.
-func (p *consumerPartition) committed(t fabric.Transaction) (ok bool) {
-	p.busy = true
+// commitAndWait commits a transaction, and waits for its outcome.
+func (p *consumerPartition) commitAndWait(t fabric.Transaction) (ok bool) {
+	p.committing = true
 	p.k.commit(t, func(done bool) {
-		if p.busy, ok = false, done; !p.running && p.k.parts[p.Name] == p {
+		if p.committing, ok = false, done; !p.running && p.k.parts[p.Name] == p {
 			p.run()
 		}
 	})
-	for p.busy {
-		if !p.pause(struct{}{}) {
+	for p.committing {
+		if !p.yield(struct{}{}) {
 			return false
 		}
 	}
@@ -411,6 +412,7 @@ func (w *world) stopShared() {
 	}
 }
 
+// checkGlobal checks at the end of a run that each message has been handled exactly once.
 func (w *world) checkGlobal() {
 	checkParked(w.reminders)
 	for _, k := range w.consumerGroups {
@@ -421,7 +423,7 @@ func (w *world) checkGlobal() {
 		if coll, ok := v.Collection(tasksName); ok {
 			published := []string{}
 			_ = v.Batches(coll, 0, func(b fabric.Batch) bool {
-				for i := range messagesOf(&b) {
+				for i := range messageCount(&b) {
 					published = append(published, messageName(b.Stamp, i))
 				}
 				return true

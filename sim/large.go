@@ -10,23 +10,23 @@ import (
 // consumers and pipelines (workers) at only a few. It also forces a transfer of escrow (counters.go), which its few random trades would not cause.
 
 const (
-	maxSmallPlanet = 32 // locations
-	largeWorkers   = 4  // locations with workers, besides the one that joins
-	largeSlowdown  = 4  // factor on the pauses of workers
+	maxSmallRunLocations = 32 // locations
+	largeRunWorkers      = 4  // locations with workers, besides the one that joins
+	largeRunPauseFactor  = 4  // factor on the pauses of workers
 )
 
 // Large reports whether the run has so many locations that only a few of them run the workers of Config.Global.
-func (c Config) Large() bool { return c.Locations > maxSmallPlanet }
+func (c Config) Large() bool { return c.Locations > maxSmallRunLocations }
 
 func (c Config) runsWorkers(s *site) bool {
-	return c.Global && (!c.Large() || s.index >= c.Locations-largeWorkers)
+	return c.Global && (!c.Large() || s.index >= c.Locations-largeRunWorkers)
 }
 
-// nextPause returns the microseconds until the subscriber's next turn.
+// nextPause returns the microseconds until the subscriber acts again.
 func (k *subscriber) nextPause() int64 {
 	pause := k.rng.between(50_000, 300_000)
 	if k.s.w.cfg.Large() {
-		return pause * largeSlowdown
+		return pause * largeRunPauseFactor
 	}
 	return pause
 }

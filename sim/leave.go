@@ -28,8 +28,8 @@ func (w *world) leaveOne(rng *random) {
 	s.leave(rng)
 }
 
-// leaveTime is the timeout of one attempt to leave, in microseconds.
-const leaveTime = 10_000_000
+// leaveTimeout is the timeout of one attempt to leave, in microseconds.
+const leaveTimeout = 10_000_000
 
 // leave makes a location leave gracefully. If it is evicted first, another one leaves.
 func (s *site) leave(rng *random) {
@@ -53,7 +53,7 @@ func (s *site) leave(rng *random) {
 		}
 		triedInLife = s.life
 		l := cluster.Leave{Fabric: fabricView{s}, Location: s.name, Cancelled: func() bool { return false }}
-		s.runWithin(w.now+leaveTime, l.Next, func(_ []byte, err error) {
+		s.runWithDeadline(w.now+leaveTimeout, l.Next, func(_ []byte, err error) {
 			if triedInLife = 0; err == nil {
 				counted = true
 				w.count.Leaves++
@@ -63,8 +63,8 @@ func (s *site) leave(rng *random) {
 	retry()
 }
 
-// gate opens or closes a location for requests while it leaves.
-func (s *site) gate(e cluster.Gate) {
+// applyGate makes a leaving location refuse requests or accept them again. For the final gate it records the location's last commit, for checkLeft.
+func (s *site) applyGate(e cluster.Gate) {
 	switch {
 	case e.Final:
 		s.w.member.left = append(s.w.member.left, clock.Stamp{Time: fabricView{s}.End(), Origin: s.self})

@@ -5,16 +5,16 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// pendingWants holds, by id, the requests of a location's clients that wait for other locations (wants).
+// pendingWants holds, by id, the client requests at one location that wait for a replication.Want: a condition on the progress of replication.
 type pendingWants struct {
-	last  uint64
-	wants map[uint64]pendingWant
+	lastID uint64
+	wants  map[uint64]pendingWant
 }
 
 type pendingWant struct {
 	replication.Want
-	at   int64  // in microseconds
-	then func() // continues a linearizable (strong) read; nil for requests that wantMet checks itself
+	startedAt int64  // in microseconds
+	onMet     func() // continues a linearizable (strong) read; nil for requests that wantMet checks itself
 }
 
 // planLevels schedules requests whose consistency level depends on other locations: reads with bounded staleness, reads of what
@@ -34,7 +34,7 @@ func (w *world) planLevels() {
 	w.after(1_000_000, tick)
 }
 
-// requestLevel starts one such request at random.
+// requestLevel starts a request with a random consistency level.
 func (s *site) requestLevel(rng *random) {
 	p := (store{s}).Progress()
 	var want replication.Want
@@ -54,10 +54,10 @@ func (s *site) requestLevel(rng *random) {
 	s.waitFor(want, nil)
 }
 
-// waitFor registers a want, and gives it up after three seconds.
+// waitFor registers a replication condition, and abandons it after three seconds.
 func (s *site) waitFor(want replication.Want, then func()) {
-	s.pending.last++
-	id := s.pending.last
+	s.pending.lastID++
+	id := s.pending.lastID
 	if s.pending.wants == nil {
 		s.pending.wants = map[uint64]pendingWant{}
 	}
@@ -83,16 +83,16 @@ func (s *site) wantMet(id uint64) {
 	s.w.report.Now = s.w.now
 	s.w.event("met", s.index, id, 0)
 	switch {
-	case want.then != nil:
-		want.then()
+	case want.onMet != nil:
+		want.onMet()
 	case want.Now:
-		s.w.ledger.Fresh(s.book(), s.w.now-want.at)
+		s.w.ledger.CheckStaleness(s.book(), s.w.now-want.startedAt)
 	case want.Fresh:
-		s.w.ledger.Fresh(s.book(), want.AgeMs*1000)
+		s.w.ledger.CheckStaleness(s.book(), want.AgeMs*1000)
 	case want.Copies == replication.Everywhere:
-		s.w.ledger.Everywhere(s.book(), want.Held)
+		s.w.ledger.CheckOnAllMembers(s.book(), want.Held)
 	default:
-		s.w.ledger.Copies(s.book(), want.Held[0], want.Copies)
+		s.w.ledger.CheckCopies(s.book(), want.Held[0], want.Copies)
 	}
 }
 
@@ -111,7 +111,8 @@ func (w *world) tamperWant(s *site, want replication.Want) replication.Want {
 	return want
 }
 
-// tamperAnswer is a mutant that dates the reply to a heartbeat by its arrival.
+// tamperAnswer is a mutant that replaces the send time that a heartbeat echoes with the arrival time, so that the peer's state
+// seems fresher than it is.
 func (w *world) tamperAnswer(s *site, msg replication.Message) replication.Message {
 	if h, ok := msg.(replication.Heartbeat); ok && w.mutant == "age-by-arrival" && h.Echo >= 0 {
 		h.Echo = s.mono()

@@ -22,21 +22,21 @@ type liveQueries struct {
 	matcher    *live.Matcher[int]
 	conditions []live.Condition // by query
 	results    []string         // by query
-	due        map[int]bool     // the queries that must run again
-	differs    map[int]int64    // by query: since when its result has been stale without a notification
+	dirty      map[int]bool     // the queries that must run again
+	staleSince map[int]int64    // by query: since when its result has been stale without a notification
 }
 
 const (
-	liveCollection = "docs"
-	liveValues     = 20        // of the field a, each with a query of its own
-	liveSilence    = 5_000_000 // microseconds for which a result may be stale without a notification
+	liveCollection   = "docs"
+	liveValues       = 20        // values of the field "a" that each get a query
+	maxLiveStaleness = 5_000_000 // microseconds for which a result may be stale without a notification
 )
 
 // planLiveQueries opens live queries at two locations.
 func (w *world) planLiveQueries() {
 	rng := w.rng // a copy, so that the queries do not change the other random events
 	for _, s := range w.sites[:min(2, len(w.sites))] {
-		q := &liveQueries{w: w, rng: rng.split(), site: s, matcher: live.NewMatcher[int](), conditions: liveConditions(), due: map[int]bool{}, differs: map[int]int64{}}
+		q := &liveQueries{w: w, rng: rng.split(), site: s, matcher: live.NewMatcher[int](), conditions: liveConditions(), dirty: map[int]bool{}, staleSince: map[int]int64{}}
 		for i, c := range q.conditions {
 			q.matcher.Add(i, live.Reads{Collections: map[string][]live.Condition{liveCollection: {c}}})
 		}
@@ -61,6 +61,7 @@ func liveConditions() (out []live.Condition) {
 	return out
 }
 
+// act checks that no result has been stale for too long, and schedules its next call.
 func (q *liveQueries) act() {
 	defer q.w.after(q.rng.between(50_000, 600_000), q.act)
 	if !q.site.serves() {
@@ -72,42 +73,42 @@ func (q *liveQueries) act() {
 	if q.feed == nil {
 		return // open has recorded the failure
 	}
-	q.follow()
+	q.drainFeed()
 	for i, current := range q.run() {
-		staleSince, differs := q.differs[i]
+		staleSince, differs := q.staleSince[i]
 		switch {
-		case q.due[i], q.results[i] == current, q.site.timing.bad:
-			delete(q.differs, i)
-			if q.due[i] {
+		case q.dirty[i], q.results[i] == current, q.site.timing.bad:
+			delete(q.staleSince, i)
+			if q.dirty[i] {
 				q.results[i] = current
 			}
 		case !differs: // a view shows commits before they are durable, and the feed reports them only afterwards
-			q.differs[i] = q.w.now
-		case q.w.now-staleSince > liveSilence:
+			q.staleSince[i] = q.w.now
+		case q.w.now-staleSince > maxLiveStaleness:
 			q.w.fail(check.Feeds, q.site, "live query %d was not told that its result %.200q is %.200q", i, q.results[i], current)
 			q.results[i] = current
 		}
 	}
-	clear(q.due)
+	clear(q.dirty)
 }
 
 // open follows the changes from now on. Earlier ones are unknown, so all queries run again.
 func (q *liveQueries) open() {
 	now, err := fabric.ParseToken("now")
 	if err == nil {
-		q.feed, err = q.site.core.ChangesOnly(now, q.matcher.Wants)
+		q.feed, err = q.site.core.ChangesOnly(now, q.matcher.HasReaders)
 	}
 	if err != nil {
 		q.w.fail(check.Feeds, q.site, "following from now: %v", err)
 		return
 	}
 	q.core = q.site.core
-	q.matcher.All(q.markDue)
+	q.matcher.ForEach(q.markDirty)
 }
 
-func (q *liveQueries) markDue(query int) { q.due[query] = true }
+func (q *liveQueries) markDirty(query int) { q.dirty[query] = true }
 
-func (q *liveQueries) follow() {
+func (q *liveQueries) drainFeed() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // a feed returns available messages before it checks the context
 	for {
@@ -129,7 +130,7 @@ func (q *liveQueries) follow() {
 			if q.w.mutant == "unseen-leavers" {
 				change.Before, change.Unknown = nil, false
 			}
-			q.matcher.Match(&change, q.markDue)
+			q.matcher.Match(&change, q.markDirty)
 		}
 	}
 }

@@ -38,7 +38,8 @@ func (h *host) open(rng *random, mutant string) (moved bool) {
 // hasStreams reports whether a location keeps its replication connections open.
 func (n *network) hasStreams(s *site) bool { return s.up || s.host.moving }
 
-// failovers injects takeovers, which reset the streams of a location, or moves, which keep them.
+// failovers injects changes of the machine that runs a fabric: takeovers, which reset the location's replication connections,
+// or moves, which keep them.
 type failovers struct {
 	w     *world
 	moves bool
@@ -46,9 +47,9 @@ type failovers struct {
 
 // Times of failovers, in microseconds.
 const (
-	failoverInterval = 2_000_000
-	commitPoll       = 1_000   // between checks for a commit to interrupt
-	commitWait       = 500_000 // after which the machine is killed even if no commit is pending
+	failoverInterval   = 2_000_000
+	commitPollInterval = 1_000   // between checks for a commit to interrupt
+	commitWaitTimeout  = 500_000 // after which the machine is killed even if no commit is pending
 )
 
 // plan schedules the faults. It draws no random number unless they are enabled, so other runs keep their schedules.
@@ -62,6 +63,7 @@ func (f failovers) eligible(s *site) bool {
 	return s.up && !f.w.healed && !s.state.notice && s.state.rejected == 0
 }
 
+// begin injects one failover at a random location. Unless it is a planned move, it first waits for a commit to interrupt.
 func (f failovers) begin(rng *random) {
 	s := pick(rng, f.w.sites)
 	if !f.eligible(s) {
@@ -75,11 +77,11 @@ func (f failovers) begin(rng *random) {
 	if f.w.mutant == "lagging-successor" {
 		lagging = s.disk.Clone()
 	}
-	deadline := f.w.now + commitWait
+	deadline := f.w.now + commitWaitTimeout
 	var poll func()
 	poll = func() {
 		if !hasCommits(s.flight) && f.w.now < deadline {
-			s.later(commitPoll, poll)
+			s.later(commitPollInterval, poll)
 		} else if f.eligible(s) {
 			if f.kill(s, rng); lagging != nil {
 				s.disk = lagging
@@ -109,7 +111,7 @@ func (f failovers) drainAndMove(s *site, rng *random) {
 	}
 }
 
-// kill ends a machine whose callers never learn the outcome of their pending commits.
+// kill crashes the machine. Callers never learn the outcome of their pending commits.
 func (f failovers) kill(s *site, rng *random) {
 	count := &f.w.count
 	if f.moves {
@@ -153,10 +155,10 @@ func (f failovers) handOver(s *site, rng *random, pause int64) {
 	f.w.restart(s, pause)
 	switch f.w.mutant {
 	case "ignored-ceiling":
-		f.rewrite(s, dropCeiling)
+		f.rewriteDisk(s, dropCeiling)
 	case "deposed-writer":
 		all := deposed.Crash(func(pending int) int { return pending })
-		f.w.after(pause, func() { f.rewrite(s, func(disk *memory.DB, b kv.Batch) error { return copyChanges(all, disk, b) }) })
+		f.w.after(pause, func() { f.rewriteDisk(s, func(disk *memory.DB, b kv.Batch) error { return copyChanges(all, disk, b) }) })
 	}
 }
 
@@ -172,8 +174,8 @@ func failoverMutants() []Mutant {
 	}
 }
 
-// rewrite changes a disk behind the back of its core, for a mutant.
-func (failovers) rewrite(s *site, fill func(*memory.DB, kv.Batch) error) {
+// rewriteDisk writes directly to a location's disk, bypassing its core. Only mutants use it.
+func (failovers) rewriteDisk(s *site, fill func(*memory.DB, kv.Batch) error) {
 	batch := s.disk.NewBatch()
 	err := fill(s.disk, batch)
 	if err == nil && batch.Count() > 0 {

@@ -15,25 +15,25 @@ import (
 
 // memberView is the member table that a location's replication machine sees.
 type memberView struct {
-	before  member.Table // without the evictions that the machine has not learned of yet
+	known   member.Table // without the evictions that the machine has not learned of yet
 	learnAt int64        // when it learns of them
 }
 
 // evictionLag is how long a slow location takes to learn of an eviction, in microseconds.
 const evictionLag = 1_500_000
 
-// slow reports whether a location is slow to learn of evictions.
-func (s *site) slow() bool { return s.w.cfg.Torn && s.index%2 == 1 && s.w.anchor() != s }
+// learnsEvictionsLate reports whether a location is slow: its replication machine sees an eviction only after evictionLag.
+func (s *site) learnsEvictionsLate() bool { return s.w.cfg.Torn && s.index%2 == 1 && s.w.anchor() != s }
 
 // evictTorn evicts a location that is partly cut off ("torn"): it can reach only slow locations.
 func (w *world) evictTorn(rng *random) {
-	victims := slices.DeleteFunc(w.serving(), func(s *site) bool { return !s.slow() })
+	victims := slices.DeleteFunc(w.serving(), func(s *site) bool { return !s.learnsEvictionsLate() })
 	if len(victims) < 2 {
 		return
 	}
 	victim := pick(rng, victims)
 	for _, other := range w.sites {
-		if !other.slow() {
+		if !other.learnsEvictionsLate() {
 			w.net.cut(victim, other, false)
 			w.after(2*evictionLag, func() { w.net.heal(victim, other) })
 		}
@@ -41,24 +41,24 @@ func (w *world) evictTorn(rng *random) {
 	w.evict(victim, victim.self, func() {})
 }
 
-// knownMembers returns the members as a location's machine knows them.
+// knownMembers returns the members as a location's replication machine knows them.
 func (s *site) knownMembers(current member.Table) member.Table {
 	k := &s.marks
-	if !s.slow() {
+	if !s.learnsEvictionsLate() {
 		return current
 	}
-	if current.Evicted() == k.before.Evicted() {
-		k.before, k.learnAt = current, 0
+	if current.Evicted() == k.known.Evicted() {
+		k.known, k.learnAt = current, 0
 		return current
 	}
 	if k.learnAt == 0 {
 		k.learnAt = s.w.now + evictionLag
 	}
 	// A join is never hidden: the watermark (the time up to which all logs are applied) is right only if the table has every applied join.
-	if s.w.now >= k.learnAt || k.before.IsZero() || len(current.Members()) != len(k.before.Members()) {
-		k.before, k.learnAt = current, 0
+	if s.w.now >= k.learnAt || k.known.IsZero() || len(current.Members()) != len(k.known.Members()) {
+		k.known, k.learnAt = current, 0
 	}
-	return k.before
+	return k.known
 }
 
 // tamperMarks applies the injected bugs (mutants) in which the anchor assumes marks that were never written.

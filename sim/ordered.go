@@ -11,14 +11,14 @@ import (
 
 // orderedReader follows all changes in the global order, at one location or at one after another.
 type orderedReader struct {
-	w      *world
-	rng    random
-	site   *site
-	stays  bool   // it never moves to another location
-	token  string // where the feed resumes; "" before the first read
-	from   string // the reader has received everything after from, up to at
-	at     string
-	number int
+	w          *world
+	rng        random
+	site       *site
+	pinned     bool   // it never moves to another location
+	token      string // where the feed resumes; "" before the first read
+	startStamp string // the reader has received everything after startStamp, up to lastStamp
+	lastStamp  string
+	number     int
 }
 
 // globalOrder is the union of the transactions that all ordered readers have received.
@@ -34,14 +34,15 @@ type orderedTransaction struct{ stamp, text string }
 func (w *world) planOrdered() {
 	rng := w.rng // a copy, so that reading does not change the other random events
 	for i := range len(w.sites) + 1 {
-		r := &orderedReader{w: w, rng: rng.split(), site: w.sites[i%len(w.sites)], stays: i < len(w.sites), number: i}
+		r := &orderedReader{w: w, rng: rng.split(), site: w.sites[i%len(w.sites)], pinned: i < len(w.sites), number: i}
 		w.order.readers = append(w.order.readers, r)
 		w.after(r.rng.between(500_000, 1_500_000), r.act)
 	}
 }
 
+// act may switch to another location, reads the feed there, and schedules its next call.
 func (r *orderedReader) act() {
-	if list := r.w.serving(); !r.stays && len(list) > 0 && r.rng.chance(30) {
+	if list := r.w.serving(); !r.pinned && len(list) > 0 && r.rng.chance(30) {
 		r.site = pick(&r.rng, list)
 	}
 	if r.site.serves() {
@@ -62,8 +63,8 @@ func (r *orderedReader) read() {
 		return
 	}
 	if since == "" {
-		r.from = stampOf(feed.Token())
-		r.at = r.from
+		r.startStamp = stampOf(feed.Token())
+		r.lastStamp = r.startStamp
 	}
 	for {
 		m, found, err := feed.Poll()
@@ -75,7 +76,7 @@ func (r *orderedReader) read() {
 		}
 		r.checkOrder(&m)
 	}
-	r.token, r.at = feed.Token(), max(r.at, stampOf(feed.Token()))
+	r.token, r.lastStamp = feed.Token(), max(r.lastStamp, stampOf(feed.Token()))
 }
 
 // stampOf returns the stamp in a token, as text that sorts in stamp order.
@@ -85,8 +86,8 @@ func stampOf(token string) string { return strings.TrimPrefix(token, "stable-") 
 func (r *orderedReader) checkOrder(m *fabric.Message) {
 	w := r.w
 	w.count.InOrder++
-	if m.Transaction <= r.at {
-		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s", r.number, m.Transaction, r.at)
+	if m.Transaction <= r.lastStamp {
+		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s", r.number, m.Transaction, r.lastStamp)
 	}
 	var text strings.Builder
 	for _, ch := range m.Changes {
@@ -100,15 +101,15 @@ func (r *orderedReader) checkOrder(m *fabric.Message) {
 	switch {
 	case exists && w.order.all[i].text != tx.text:
 		w.fail(check.Feeds, r.site, "%s is told as %q, elsewhere as %q", tx.stamp, tx.text, w.order.all[i].text)
-	case i > 0 && w.order.all[i-1].stamp > r.at:
-		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s, and others of %s in between", r.number, tx.stamp, r.at, w.order.all[i-1].stamp)
+	case i > 0 && w.order.all[i-1].stamp > r.lastStamp:
+		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s, and others of %s in between", r.number, tx.stamp, r.lastStamp, w.order.all[i-1].stamp)
 	case !exists:
 		w.order.all = slices.Insert(w.order.all, i, tx)
 		for _, other := range w.order.readers {
-			if other.from < tx.stamp && tx.stamp <= other.at {
-				w.fail(check.Feeds, other.site, "reader %d is at %s and was not told of %s", other.number, other.at, tx.stamp)
+			if other.startStamp < tx.stamp && tx.stamp <= other.lastStamp {
+				w.fail(check.Feeds, other.site, "reader %d is at %s and was not told of %s", other.number, other.lastStamp, tx.stamp)
 			}
 		}
 	}
-	r.at = m.Transaction
+	r.lastStamp = m.Transaction
 }

@@ -134,7 +134,7 @@ func (w *world) planOwners() {
 			} else {
 				s.signUp(clientRNG)
 			}
-			s.readPeople()
+			s.checkUniqueEmails()
 		}
 		w.after(w.shared(&rng, 50_000, 600_000), tick)
 	}
@@ -183,8 +183,8 @@ func (s *site) signUp(rng random) {
 	s.submit(c)
 }
 
-// readPeople checks that no two documents have the same address.
-func (s *site) readPeople() {
+// checkUniqueEmails checks that no two documents have the same address.
+func (s *site) checkUniqueEmails() {
 	if !s.up {
 		return // its disk has just failed
 	}
@@ -195,7 +195,7 @@ func (s *site) readPeople() {
 		email, _ := value.Lazy(d.Text).Get("email")
 		if text := string(value.AppendJSON(nil, email)); !email.IsNull() {
 			if other, duplicate := shown[text]; duplicate {
-				s.w.ledger.Duplicate(s.book(), peopleName, text, d.Key, other)
+				s.w.ledger.CheckDuplicate(s.book(), peopleName, text, d.Key, other)
 			}
 			shown[text] = d.Key
 		}
@@ -210,14 +210,14 @@ func (s *site) readPeople() {
 // index entries of unique values. It returns false to drop a record. key[5], after layout.PrefixLen bytes, is the kind of record.
 func (s *site) tornOwners(key, record []byte) ([]byte, bool) {
 	if s.w.mutant == "unlisted-values" {
-		return record, len(key) <= 5 || key[5] != layout.Indexes || !addresses().Match(key) || !s.rng.chance(30)
+		return record, len(key) <= 5 || key[5] != layout.Indexes || !emailIndexPattern().Match(key) || !s.rng.chance(30)
 	}
 	ownerPart := fmt.Sprintf(":%d:", s.self)
 	return record, len(key) <= 5 || key[5] != layout.Documents || !bytes.Contains(key, []byte("t:"+vaultName)) || !bytes.Contains(key, []byte(ownerPart))
 }
 
-// addresses matches the index entries of e-mail addresses.
-func addresses() *regexp.Regexp { return regexp.MustCompile(`(?s)e[0-3][^a-z]*p[0-5][^a-z]*$`) }
+// emailIndexPattern matches the index entries of e-mail addresses.
+func emailIndexPattern() *regexp.Regexp { return regexp.MustCompile(`(?s)e[0-3][^a-z]*p[0-5][^a-z]*$`) }
 
 // tamperSuccessors is a mutant that lets the evicting member inherit what a location owns before the eviction is complete.
 // The key "h:" and an origin holds the successor of that origin.

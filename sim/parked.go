@@ -23,33 +23,34 @@ import (
 // Delayed and failed messages are parked: stored in a table outside the window, so that the subscription can advance.
 
 const (
-	remindersName  = "reminders" // the stream and its subscription
-	remindedName   = "reminded"  // the results, by the names of their messages
-	reminderWindow = 16
-	neverDue       = math.MaxInt64
+	remindersName       = "reminders" // the stream and its subscription
+	reminderResultsName = "reminded"  // the results, by the names of their messages
+	reminderWindow      = 16
+	neverDue            = math.MaxInt64
 )
 
 func parkedCollections() []fabric.CollectionSpec {
-	return []fabric.CollectionSpec{sharedStream(remindersName), {Name: remindedName, Type: fabric.DocumentCollection}}
+	return []fabric.CollectionSpec{sharedStream(remindersName), {Name: reminderResultsName, Type: fabric.DocumentCollection}}
 }
 
 // reminderConsumer is the consumer of one location.
 type reminderConsumer struct {
 	subscriber
-	term    string // the period of ownership of the partition for which the fields below were loaded, or empty
-	tracker *partition.Tracker
-	machine *subscription.Machine
-	lot     *parking.Lot
-	busy    bool // it waits for a commit
+	term       string // the period of ownership of the partition for which the fields below were loaded, or empty
+	tracker    *partition.Tracker
+	machine    *subscription.Machine
+	lot        *parking.Lot
+	committing bool // it waits for a commit
 }
 
-// start adds the consumer to the world of a location.
+// start runs the consumer at a location.
 func (k *reminderConsumer) start(s *site) {
 	k.subscriber = subscriber{subscriptionSpec: subscriptionSpec{remindersName, remindersName, 1}, s: s, rng: s.w.rng.split(), connected: true}
 	s.w.reminders = append(s.w.reminders, k)
 	s.w.after(k.rng.between(500_000, 1_000_000), k.act)
 }
 
+// ok reports whether err is nil, and fails the run otherwise.
 func (k *reminderConsumer) ok(err error) bool {
 	if err != nil {
 		k.s.w.fail(check.Delivery, k.s, "parked messages: %v", err)
@@ -66,7 +67,7 @@ func (k *reminderConsumer) ReadParked(read func(*parking.View) error) error {
 	v := k.core.NewView(k.s.wall())
 	defer func() { _ = v.Close() }()
 	coll, _ := v.Collection(k.stream)
-	view, err := k.parkedTable(coll, partition.Whole()).In(v, coll)
+	view, err := k.parkedTable(coll, partition.Whole()).OpenForWrite(v, coll)
 	if err != nil {
 		return err
 	}
@@ -80,7 +81,7 @@ func (k *reminderConsumer) act() {
 		return
 	}
 	if k.resetIfRestarted() {
-		k.term, k.busy = "", false
+		k.term, k.committing = "", false
 	}
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.rng.chance(20) {
 		m := codec.Message{Key: []byte{byte(1 + k.rng.below(4))}, Due: pick(&k.rng, []int64{0, 0, 0, k.s.wall() + k.rng.between(0, 8000), neverDue})}
@@ -93,9 +94,9 @@ func (k *reminderConsumer) act() {
 		return
 	}
 	defer func() { _ = v.Close() }()
-	_, hasResults := v.Collection(remindedName)
-	switch stored, owned := k.owned(v, partition.Whole()); {
-	case k.busy:
+	_, hasResults := v.Collection(reminderResultsName)
+	switch stored, owned := k.loadPartition(v, partition.Whole()); {
+	case k.committing:
 	case !owned || !k.connected || !hasResults:
 		k.term = ""
 	case k.term == stored.term || k.begin(v, coll, stored):
@@ -112,7 +113,7 @@ func (k *reminderConsumer) begin(v *fabric.View, coll *fabric.Collection, stored
 	}
 	k.term, k.tracker = stored.term, tracker
 	k.machine = subscription.New(subscription.Config{Mode: subscription.KeyShared, Window: reminderWindow}, position)
-	k.machine.Tried(failed)
+	k.machine.RestoreAttempts(failed)
 	k.lot, err = parking.Open(k, k.machine)
 	return k.ok(err) && k.ok(k.machine.Join(workerID, reminderWindow))
 }
@@ -163,16 +164,16 @@ func (k *reminderConsumer) step(v *fabric.View, coll *fabric.Collection) {
 			k.ok(k.machine.Fail(d.ID, 2*time.Second))
 			continue
 		}
-		k.checkDelivery(all[i], all[:i], func(s clock.Stamp) bool { return handled[s] || reminded(v, s) })
+		k.checkDelivery(all[i], all[:i], func(s clock.Stamp) bool { return handled[s] || hasReminderResult(v, s) })
 		if d.ID.Recalled() {
 			k.s.w.count.Recalled++
 		}
 		handled[all[i].Stamp] = k.ok(k.machine.Done(d.ID))
-		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, remindedName, messageName(all[i].Stamp, 0), value.Object()))
+		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, reminderResultsName, messageName(all[i].Stamp, 0), value.Object()))
 	}
 	c, err := k.lot.Prepare(k.s.wall(), func(id subscription.ID) (parking.Copy, error) {
 		m := &all[find(id)]
-		return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.Copy()}, nil
+		return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.EncodeCopy()}, nil
 	})
 	if !k.ok(err) {
 		return
@@ -180,11 +181,11 @@ func (k *reminderConsumer) step(v *fabric.View, coll *fabric.Collection) {
 	reached, next, err := k.tracker.Advance(v, coll, &c.Position)
 	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Cells: k.parkedTable(coll, partition.Whole()).Writes(c),
 		Partition: &fabric.PartitionWrite{Key: k.subscription().Key(partition.Whole()), Term: k.term, Checkpoint: reached}}}
-	if k.busy = k.ok(err); k.s.w.mutant == "unparked-position" {
+	if k.committing = k.ok(err); k.s.w.mutant == "unparked-position" {
 		t.Positions[0].Cells = nil
 	}
 	k.commit(t, func(ok bool) {
-		if k.busy = false; !ok {
+		if k.committing = false; !ok {
 			k.term = ""
 			return
 		}
@@ -194,12 +195,13 @@ func (k *reminderConsumer) step(v *fabric.View, coll *fabric.Collection) {
 	})
 }
 
-func reminded(v *fabric.View, s clock.Stamp) bool {
-	_, found, _ := v.Get(remindedName, messageName(s, 0))
+func hasReminderResult(v *fabric.View, s clock.Stamp) bool {
+	_, found, _ := v.Get(reminderResultsName, messageName(s, 0))
 	return found
 }
 
-// checkDelivery checks the order among the messages of one origin, which is the same at every location.
+// checkDelivery checks that m is not delivered early or twice, and does not overtake an earlier undelayed message with the same
+// key. It compares only messages of one origin, whose order is the same at every location.
 func (k *reminderConsumer) checkDelivery(m delivery.Message, earlier []delivery.Message, done func(clock.Stamp) bool) {
 	if done(m.Stamp) || m.Due > k.s.wall() {
 		k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d, is delivered early or twice at %d", m.Stamp, m.Due, k.s.wall())
@@ -222,8 +224,8 @@ func checkParked(consumers []*reminderConsumer) {
 			continue
 		}
 		for _, m := range k.messages(v, coll, 0) {
-			parked, err := parking.CopyIn(k, m.Ref())
-			if done := reminded(v, m.Stamp); k.ok(err) && (done == (parked != nil) || !done && m.Due < k.s.wall()-5000) {
+			parked, err := parking.ReadCopy(k, m.Ref())
+			if done := hasReminderResult(v, m.Stamp); k.ok(err) && (done == (parked != nil) || !done && m.Due < k.s.wall()-5000) {
 				k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d: done %v, parked %v", m.Stamp, m.Due, done, parked != nil)
 			}
 		}

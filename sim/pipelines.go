@@ -26,8 +26,8 @@ const (
 	salesName       = "sales"
 	pricesName      = "prices"
 	saleWindow      = 2000  // milliseconds
-	saleLate        = 5000  // the age of late messages
-	saleOld         = "old" // the key of late messages
+	lateSaleAgeMs   = 5000  // the age of late messages
+	lateSaleKey     = "old" // the key of late messages
 	stepEvents      = 15    // messages in a step
 	keyedPartitions = 3     // of the pipeline that is partitioned by key
 	salesProgram    = `@App:placement('%s') @App:lateness('500 ms')
@@ -51,18 +51,18 @@ type simPipeline struct {
 	subscriber
 	program   *pipelinerunner.Program
 	plan      *flow.Plan // for the mutant (injected bug) that calls withoutLate
-	parts     map[string]*pipelinePart
+	parts     map[string]*pipelinePartition
 	published int
 
 	tables, keptTables map[string]*state.Table // by partition, for the mutant of keepCache
 }
 
-// pipelinePart is a partition that the location owns.
-type pipelinePart struct {
+// pipelinePartition is a partition that the location owns.
+type pipelinePartition struct {
 	storedPartition
-	tracker   *partition.Tracker // as of the last commit
-	processor *pipelinerunner.Processor
-	busy      bool // a commit is in flight
+	tracker    *partition.Tracker // as of the last commit
+	processor  *pipelinerunner.Processor
+	committing bool // a commit is in flight
 }
 
 // planPipelines starts both pipelines at a location.
@@ -95,7 +95,7 @@ func (k *simPipeline) act() {
 		return
 	}
 	if k.resetIfRestarted() || k.parts == nil {
-		k.parts, k.tables, k.keptTables = map[string]*pipelinePart{}, map[string]*state.Table{}, map[string]*state.Table{}
+		k.parts, k.tables, k.keptTables = map[string]*pipelinePartition{}, map[string]*state.Table{}, map[string]*state.Table{}
 	}
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.partitions == 0 && k.rng.chance(40) {
 		k.publish()
@@ -108,14 +108,14 @@ func (k *simPipeline) act() {
 	if k.rng.chance(10) {
 		k.checkRows(v, coll, false)
 	}
-	for _, part := range k.all() {
+	for _, part := range k.allPartitions() {
 		if k.core != k.s.core || !k.s.serves() { // a commit has found the disk broken
 			return
 		}
-		stored, owned := k.owned(v, part)
+		stored, owned := k.loadPartition(v, part)
 		p := k.parts[part.Name]
 		if !owned || !k.connected || p != nil && (p.term != stored.term || !bytes.Equal(p.state, stored.state)) {
-			if p != nil && !p.busy {
+			if p != nil && !p.committing {
 				delete(k.parts, part.Name)
 			}
 			continue
@@ -123,7 +123,7 @@ func (k *simPipeline) act() {
 		if p == nil {
 			p = k.begin(v, coll, stored)
 		}
-		if p != nil && !p.busy {
+		if p != nil && !p.committing {
 			k.step(v, coll, p)
 		}
 	}
@@ -140,7 +140,7 @@ func (k *simPipeline) publish() {
 		item, shop := fmt.Sprint(k.s.name, "-", k.s.life, "-", k.published), fmt.Sprint("s", k.rng.below(4))
 		price, m := k.rng.below(100), codec.Message{JSON: true}
 		if k.rng.chance(5) {
-			shop, m.EventTime = saleOld, k.s.wall()-saleLate
+			shop, m.EventTime = lateSaleKey, k.s.wall()-lateSaleAgeMs
 		}
 		m.Key = []byte(shop)
 		m.Payload = fmt.Appendf(nil, `{"at":%q,"shop":%q,"item":%q,"pieces":%d,"price":%d}`, k.s.self, shop, item, 1+k.rng.below(9), price)
@@ -152,9 +152,9 @@ func (k *simPipeline) publish() {
 }
 
 // begin continues a partition from its stored checkpoint and state.
-func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) *pipelinePart {
+func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) *pipelinePartition {
 	tracker, position, _, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
-	p := &pipelinePart{storedPartition: stored, tracker: tracker}
+	p := &pipelinePartition{storedPartition: stored, tracker: tracker}
 	if err == nil {
 		cursor := &pipelinerunner.Cursor{Home: k.s.self, Declaration: fabric.SubscriptionKey(coll, k.name), SubscriptionID: k.name, StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}
 		p.processor, err = pipelinerunner.NewProcessor(v, pipelineTables{k.core.Streams().Tables(), k, stored.Name}, k.program, stored.Partition, cursor, stored.state)
@@ -167,9 +167,9 @@ func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored stor
 	return p
 }
 
-// upto returns the Unix millisecond up to which the location has all commits of an origin, or of all origins for 0.
+// publishedUpto returns the Unix millisecond up to which the location has all commits of an origin, or of all origins for 0.
 // It mirrors fabric.Streams.PublishedUpto.
-func (k *simPipeline) upto(origin clock.Origin) int64 {
+func (k *simPipeline) publishedUpto(origin clock.Origin) int64 {
 	t := k.core.Watermark()
 	if origin != 0 && origin == k.core.Self() {
 		t = max(t, k.core.Progress(k.s.wall()).Vouched)
@@ -178,9 +178,9 @@ func (k *simPipeline) upto(origin clock.Origin) int64 {
 }
 
 // step processes the messages of a partition, and commits the output.
-func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelinePart) {
+func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelinePartition) {
 	noLimit := func(*fabric.Collection) (uint64, error) { return math.MaxUint64, nil } // a step is never durable before what it has read
-	if err := p.processor.Read(v, k.upto(p.Origin), noLimit); err != nil {
+	if err := p.processor.Read(v, k.publishedUpto(p.Origin), noLimit); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "reading the messages of the partition %s: %v", p.Name, err)
 		return
 	}
@@ -210,7 +210,7 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 		k.s.w.fail(check.Delivery, k.s, "advancing the partition %s: %v", p.Name, err)
 		return
 	}
-	k.store(p, fabric.Transaction{Writes: out.Writes, Cells: checkpoint.Cells, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
+	k.commitStep(p, fabric.Transaction{Writes: out.Writes, Cells: checkpoint.Cells, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
 		before, _ := pipelinerunner.Describe(partition.Record{State: p.state}) // the processor has decoded it
 		if before.Bytes > 0 && !before.InCells && len(checkpoint.Cells) > 0 {
 			k.s.w.count.Converted++
@@ -233,17 +233,17 @@ func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
 	return run.State(), nil
 }
 
-// store commits a step, and discards the processor if that fails. Some commits fail as if the disk were full.
-func (k *simPipeline) store(p *pipelinePart, t fabric.Transaction, stored func()) {
+// commitStep commits a step, and discards the processor if that fails. Some commits fail as if the disk were full.
+func (k *simPipeline) commitStep(p *pipelinePartition, t fabric.Transaction, onCommit func()) {
 	if k.s.w.mutant == "early-slice" && len(t.Writes) > 0 {
 		rows := fabric.Transaction{Writes: t.Writes}
 		t.Writes = nil
 		defer k.s.later(k.rng.between(10_000, 1_000_000), func() { k.commit(rows, func(bool) {}) })
 	}
 	done := func(ok bool) {
-		switch p.busy = false; {
+		switch p.committing = false; {
 		case ok:
-			stored()
+			onCommit()
 		case k.s.w.mutant == "kept-cache":
 			k.keepCache(p.Name)
 			delete(k.parts, p.Name)
@@ -251,28 +251,28 @@ func (k *simPipeline) store(p *pipelinePart, t fabric.Transaction, stored func()
 			delete(k.parts, p.Name)
 		}
 	}
-	if p.busy = true; !k.s.w.healed && k.rng.chance(3) {
+	if p.committing = true; !k.s.w.healed && k.rng.chance(3) {
 		done(false)
 		return
 	}
 	k.commit(t, done)
 }
 
-// checkRows compares the rows with a computation over the messages that the location has. With end, every window must have its row.
-func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, end bool) {
-	model := check.NewSales(saleWindow, k.partitions == 0, saleOld)
+// checkRows compares the rows with a computation over the messages that the location has. If final is set, every window must have its row.
+func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, final bool) {
+	model := check.NewSales(saleWindow, k.partitions == 0, lateSaleKey)
 	err := v.Batches(coll, 0, func(b fabric.Batch) bool {
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
 		for r.Next(&m) {
-			model.Sold(b.Stamp.Time.Millis(), string(m.Payload))
+			model.AddSale(b.Stamp.Time.Millis(), string(m.Payload))
 		}
 		return true
 	})
 	if err == nil {
-		err = v.Each(k.name, "", false, func(d fabric.Document) bool { model.Row(string(d.Text)); return true })
+		err = v.Each(k.name, "", false, func(d fabric.Document) bool { model.AddRow(string(d.Text)); return true })
 	}
 	late := uint64(0)
-	for _, part := range k.all() {
+	for _, part := range k.allPartitions() {
 		if d, found, failed := v.Get(fabric.PartitionsCollection, fabric.PartitionKey(k.name, part.Name)); failed == nil && found {
 			doc, _ := d.Value()
 			stored, _ := fabric.StateIn(doc)
@@ -285,8 +285,8 @@ func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, end boo
 		return
 	}
 	k.s.w.report.Now = k.s.w.now
-	model.Check(k.s.w.report, k.s.name, k.name, late, end)
-	if end {
+	model.Check(k.s.w.report, k.s.name, k.name, late, final)
+	if final {
 		k.s.w.count.Late = max(k.s.w.count.Late, late)
 	}
 }

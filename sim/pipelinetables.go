@@ -9,28 +9,28 @@ import (
 // an upgrade, so pipelines migrate their state from one record to a table while faults are injected.
 type pipelineTables struct {
 	*fabric.Tables
-	k    *simPipeline
-	part string
+	pipeline *simPipeline
+	part     string
 }
 
 // Replicates turns true in the first half of a run, at a time that depends on the location. It stays false for the mutant (injected bug)
 // "silent-late", which can only edit a state that is one record.
 func (t pipelineTables) Replicates() bool {
-	w := t.k.s.w
-	return w.mutant != "silent-late" && w.now >= w.cfg.Duration.Microseconds()*int64(2+(uint64(t.k.s.index)+w.cfg.Seed)%4)/10
+	w := t.pipeline.s.w
+	return w.mutant != "silent-late" && w.now >= w.cfg.Duration.Microseconds()*int64(2+(uint64(t.pipeline.s.index)+w.cfg.Seed)%4)/10
 }
 
-// Open gives every third location a cache of one cell (a key and its value).
+// Open opens a state table. Every third location gets a minimal cache, of one cell (a key and its value).
 func (t pipelineTables) Open(v *fabric.View, id fabric.TableID) (*state.Table, error) {
-	if kept := t.k.keptTables[t.part]; kept != nil {
-		delete(t.k.keptTables, t.part)
+	if kept := t.pipeline.keptTables[t.part]; kept != nil {
+		delete(t.pipeline.keptTables, t.part)
 		return kept, nil
 	}
 	table, err := t.Tables.Open(v, id)
-	if err == nil && t.k.s.index%3 == 2 {
+	if err == nil && t.pipeline.s.index%3 == 2 {
 		table = state.NewTable(state.NewCache(1), table.Bytes())
 	}
-	t.k.tables[t.part] = table
+	t.pipeline.tables[t.part] = table
 	return table, err
 }
 

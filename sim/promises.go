@@ -21,7 +21,7 @@ const (
 	spansCheck = "end > start"
 )
 
-func checkName() string { return schema.NameOf(schema.Check, spansCheck) }
+func spansCheckName() string { return schema.NameOf(schema.Check, spansCheck) }
 
 // declarationVector is a location's vector when it first saw a declaration. Only mutants (injected bugs) use it.
 type declarationVector struct {
@@ -69,7 +69,7 @@ func (s *site) knownEverywhere() bool {
 	if !ok || coll.Promises.Empty() {
 		return false
 	}
-	if number := coll.Promises.Numbers[checkName()]; s.sighting.declaration != number {
+	if number := coll.Promises.Numbers[spansCheckName()]; s.sighting.declaration != number {
 		s.sighting.declaration, s.sighting.at = number, v.Vector().Clone()
 	}
 	return s.core.Stable().Dominates(s.sighting.at)
@@ -80,8 +80,8 @@ func (s *site) tamperActivation(change fabric.SchemaChange) fabric.SchemaChange 
 	if s.w.mutant != "active-when-declared" {
 		return change
 	}
-	coll, broken := s.spans()
-	if coll == nil || coll.Promises.Owner != s.self || coll.Active(checkName()) || broken > 0 {
+	coll, broken := s.scanSpans()
+	if coll == nil || coll.Promises.Owner != s.self || coll.Active(spansCheckName()) || broken > 0 {
 		return change
 	}
 	active := schema.Activation{Active: coll.Promises.Numbers}
@@ -102,7 +102,7 @@ func (w *world) planSpans() {
 		if list := w.writable(); len(list) > 0 {
 			s := pick(&rng, list)
 			s.writeSpan(rng.split())
-			pick(&rng, list).spans()
+			pick(&rng, list).scanSpans()
 		}
 		w.after(rng.between(20_000, 150_000), tick)
 	}
@@ -121,12 +121,12 @@ func (w *world) declareCheck(rng *random) {
 		return
 	}
 	s := pick(rng, list)
-	coll, _ := s.spans()
+	coll, _ := s.scanSpans()
 	if coll == nil {
 		s.submitSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: spansName, Type: fabric.DocumentCollection}, nil))
 		return
 	}
-	if !coll.Promises.Empty() && !coll.Active(checkName()) {
+	if !coll.Promises.Empty() && !coll.Active(spansCheckName()) {
 		return
 	}
 	declaration := parse(`{"check":["` + spansCheck + `"]}`)
@@ -136,7 +136,7 @@ func (w *world) declareCheck(rng *random) {
 	d, err := schema.Declare(nil, &declaration)
 	if err == nil {
 		d.By, d.Number = s.self, rng.next()>>12|1 // nonzero, and exact as a JSON number
-		err = fabric.NameFields(&d, s.compileCheck)
+		err = fabric.RecordCheckFields(&d, s.compileCheck)
 	}
 	if err != nil {
 		w.fail(check.Invariants, s, "declaring: %v", err)
@@ -175,9 +175,9 @@ func (s *site) writeSpan(rng random) {
 	s.submit(c)
 }
 
-// spans returns this location's collection, or nil, and the number of documents that violate the check. It reports each
+// scanSpans returns this location's collection, or nil, and the number of documents that violate the check. It reports each
 // violation if the check is active there.
-func (s *site) spans() (coll *fabric.Collection, broken int) {
+func (s *site) scanSpans() (coll *fabric.Collection, violations int) {
 	if !s.up {
 		return nil, 0
 	}
@@ -187,13 +187,13 @@ func (s *site) spans() (coll *fabric.Collection, broken int) {
 	if !ok {
 		return nil, 0
 	}
-	active := coll.Active(checkName()) && !coll.Promises.Empty()
+	active := coll.Active(spansCheckName()) && !coll.Promises.Empty()
 	if active {
 		s.w.count.Checked++
 	}
 	err := v.Each(spansName, "", false, func(d fabric.Document) bool {
-		if !check.Ordered(d.Text) {
-			if broken++; active {
+		if !check.EndsAfterStart(d.Text) {
+			if violations++; active {
 				s.w.fail(check.Invariants, s, "%s is active, and %s shows %s", spansCheck, d.Key, d.Text)
 			}
 		}
@@ -202,13 +202,13 @@ func (s *site) spans() (coll *fabric.Collection, broken int) {
 	if err != nil {
 		s.w.fail(check.Invariants, s, "reading spans: %v", err)
 	}
-	return coll, broken
+	return coll, violations
 }
 
 // checkSpans requires the check to be active at the end, unless older documents violate it.
 func (w *world) checkSpans() {
 	for _, s := range w.live() {
-		coll, broken := s.spans()
+		coll, broken := s.scanSpans()
 		if coll == nil || coll.Promises.Empty() {
 			continue
 		}

@@ -14,21 +14,21 @@ import (
 // delays of the network, and are lost like other messages.
 
 var (
-	errSilent = errors.New("no answer in time")
-	errDown   = errors.New("the location is down")
-	errBusy   = errors.New("the location cannot commit a change of the members now")
+	errTimeout = errors.New("no answer in time")
+	errDown    = errors.New("the location is down")
+	errBusy    = errors.New("the location cannot commit a change of the members now")
 )
 
-// stepFunc takes a step of a protocol.
+// stepFunc advances a protocol's state machine: it takes the outcome of the last effect and returns the next effect.
 type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
 
 // run performs the effects of a protocol. After a crash it stops without calling done.
 func (s *site) run(next stepFunc, done func(body []byte, err error)) {
-	s.runWithin(math.MaxInt64, next, done)
+	s.runWithDeadline(math.MaxInt64, next, done)
 }
 
-// runWithin is run with a deadline, in virtual time, for sleeps and calls.
-func (s *site) runWithin(until int64, next stepFunc, done func(body []byte, err error)) {
+// runWithDeadline is run with a deadline, in virtual time, for sleeps and calls.
+func (s *site) runWithDeadline(deadline int64, next stepFunc, done func(body []byte, err error)) {
 	life, up := s.life, s.up
 	var step func(last cluster.Outcome)
 	step = func(last cluster.Outcome) {
@@ -39,11 +39,11 @@ func (s *site) runWithin(until int64, next stepFunc, done func(body []byte, err 
 		case cluster.Done:
 			done(e.Body, e.Err)
 		case cluster.Call:
-			e.Timeout = min(e.Timeout, max(until-s.w.now, 0)/1000)
+			e.Timeout = min(e.Timeout, max(deadline-s.w.now, 0)/1000)
 			s.w.net.call(s, e, step)
 		case cluster.Sleep:
-			if s.w.now+e.Millis*1000 > until {
-				step(cluster.Outcome{Err: errSilent})
+			if s.w.now+e.Millis*1000 > deadline {
+				step(cluster.Outcome{Err: errTimeout})
 				return
 			}
 			s.w.after(e.Millis*1000, func() { step(cluster.Outcome{}) })
@@ -59,7 +59,7 @@ func (s *site) runWithin(until int64, next stepFunc, done func(body []byte, err 
 		case cluster.Await:
 			s.await(e.Stamp, step)
 		case cluster.Gate:
-			s.gate(e)
+			s.applyGate(e)
 			step(cluster.Outcome{})
 		case cluster.Salvage:
 			s.salvage()
@@ -109,7 +109,7 @@ func (s *site) await(entry clock.Stamp, then func(cluster.Outcome)) {
 	s.later(50_000, func() { s.await(entry, then) })
 }
 
-// call asks another location. The caller gets one outcome, also when messages are lost.
+// call simulates an RPC to another location. then is called exactly once, with a timeout if a message is lost.
 func (n *network) call(from *site, c cluster.Call, then func(cluster.Outcome)) {
 	finished, until := false, n.w.now+c.Timeout*1000
 	end := func(o cluster.Outcome) {
@@ -118,22 +118,22 @@ func (n *network) call(from *site, c cluster.Call, then func(cluster.Outcome)) {
 			then(o)
 		}
 	}
-	n.w.after(c.Timeout*1000, func() { end(cluster.Outcome{Err: errSilent}) })
+	n.w.after(c.Timeout*1000, func() { end(cluster.Outcome{Err: errTimeout}) })
 	to := n.w.siteNamed(c.Address)
-	n.carry(from, to, func() {
+	n.transmit(from, to, func() {
 		if !to.up {
 			end(cluster.Outcome{Err: errDown})
 			return
 		}
-		to.answer(c, until, func(body []byte, err error) {
-			n.carry(to, from, func() { end(cluster.Outcome{Body: body, Err: err}) })
+		to.serveCall(c, until, func(body []byte, err error) {
+			n.transmit(to, from, func() { end(cluster.Outcome{Body: body, Err: err}) })
 		})
 	})
 }
 
-// carry delivers a call or its reply to the other side. Calls are rare, so they are lost at a higher rate than other
+// transmit delivers a call or its reply to the other side. Calls are rare, so they are lost at a higher rate than other
 // messages.
-func (n *network) carry(from, to *site, arrive func()) {
+func (n *network) transmit(from, to *site, arrive func()) {
 	l := n.link(from.index, to.index)
 	if l.cut || n.rng.chance(10*n.loss) {
 		n.w.count.LostCalls++
@@ -142,29 +142,29 @@ func (n *network) carry(from, to *site, arrive func()) {
 	n.w.after(l.delay+l.slow, arrive)
 }
 
-// answer serves a call from another location, whose deadline is until.
-func (s *site) answer(c cluster.Call, until int64, reply func(body []byte, err error)) {
+// serveCall handles an RPC from another location.
+func (s *site) serveCall(c cluster.Call, deadline int64, reply func(body []byte, err error)) {
 	view := fabricView{s}
 	switch c.Method {
 	case cluster.MethodJoin:
 		a := &cluster.Admit{Fabric: view, Listed: true, Reply: cluster.JoinReply{Founding: s.founders(s.core.Members()) != nil}}
-		s.answerWith(c.Body, &a.Request, until, a.Next, reply)
+		s.runHandler(c.Body, &a.Request, deadline, a.Next, reply)
 	case cluster.MethodEvict:
 		e := &cluster.Evict{Fabric: view}
-		s.answerWith(c.Body, &e.Request, until, e.Next, reply)
+		s.runHandler(c.Body, &e.Request, deadline, e.Next, reply)
 	case cluster.MethodAnchor:
 		p := &cluster.PassAnchor{Fabric: view}
-		s.answerWith(c.Body, &p.Request, until, p.Next, reply)
+		s.runHandler(c.Body, &p.Request, deadline, p.Next, reply)
 	}
 }
 
-// answerWith reads a request and runs the protocol that answers it.
-func (s *site) answerWith(body []byte, request any, until int64, next stepFunc, reply func(body []byte, err error)) {
+// runHandler reads a request and runs the protocol that answers it.
+func (s *site) runHandler(body []byte, request any, deadline int64, next stepFunc, reply func(body []byte, err error)) {
 	if err := json.Unmarshal(body, request); err != nil {
 		reply(nil, err)
 		return
 	}
-	s.runWithin(until, next, reply)
+	s.runWithDeadline(deadline, next, reply)
 }
 
 // fabricView is a location's fabric as the protocols see it.
@@ -173,7 +173,7 @@ type fabricView struct{ *site }
 // ID is the fabric's id.
 func (f fabricView) ID() string { return fabricName }
 
-// Title is the fabric's name for people.
+// Title returns the fabric's display name.
 func (f fabricView) Title() string { return fabricName }
 
 // Members returns the location's own origin and the member table.
@@ -191,8 +191,8 @@ func (f fabricView) Up(name string) bool {
 	return other != nil && f.w.net.link(other.index, f.index).up
 }
 
-// Lacking names a member that has yet to acknowledge some commit of this location, or returns "".
-func (f fabricView) Lacking() string {
+// LaggingMember names a member that has yet to acknowledge some commit of this location, or returns "".
+func (f fabricView) LaggingMember() string {
 	if f.w.mutant == "hasty-leave" {
 		return ""
 	}
@@ -203,7 +203,7 @@ func (f fabricView) Lacking() string {
 // End is the time of the last entry that was committed here.
 func (f fabricView) End() clock.Time { return store(f).Progress().OwnEnd }
 
-// WritesRefused is why the location must not commit, nil when it may.
+// WritesRefused returns the reason why the location must not commit, or nil.
 func (f fabricView) WritesRefused() error {
 	if !f.serves() || f.timing.bad {
 		return errBusy

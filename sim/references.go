@@ -69,14 +69,14 @@ func (w *world) planReferences() {
 		w.after(rng.between(50_000, 500_000), tick)
 	}
 	w.after(900_000, tick)
-	relay := rng.split()
-	w.after(relay.between(1_000_000, 3_000_000), func() { w.relay(&relay, 0) })
+	raceRNG := rng.split()
+	w.after(raceRNG.between(1_000_000, 3_000_000), func() { w.raceRemovalWithReference(&raceRNG, 0) })
 }
 
-// relay removes a customer at one location while another adds an order for it. It then repeatedly removes the only order while
+// raceRemovalWithReference removes a customer at one location while another adds an order for it. It then repeatedly removes the only order while
 // the other location adds the next. The customer must reappear after being hidden, although its own writes reached all locations
 // long ago.
-func (w *world) relay(rng *random, step int) {
+func (w *world) raceRemovalWithReference(rng *random, step int) {
 	if w.healed {
 		return
 	}
@@ -85,21 +85,21 @@ func (w *world) relay(rng *random, step int) {
 		b := pick(rng, slices.DeleteFunc(list, func(s *site) bool { return s == a }))
 		order := func(n int) string { return fmt.Sprint("relay", n) }
 		if step == 0 {
-			a.link(fabric.NewWrite(fabric.Upsert, "customers", "relay", parse(`{"n":1}`)))
+			a.submitWrite(fabric.NewWrite(fabric.Upsert, "customers", "relay", parse(`{"n":1}`)))
 		} else {
 			removal := fabric.NewWrite(fabric.Remove, "orders", order(step-1), value.Value{})
 			if step == 1 {
 				removal.Collection, removal.Key = "customers", "relay"
 			}
-			a.link(removal)
-			b.link(fabric.NewWrite(fabric.Upsert, "orders", order(step), parse(`{"customer":"relay"}`)))
+			a.submitWrite(removal)
+			b.submitWrite(fabric.NewWrite(fabric.Upsert, "orders", order(step), parse(`{"customer":"relay"}`)))
 		}
 	}
-	w.after(rng.between(2_000_000, 4_000_000), func() { w.relay(rng, (step+1)%5) })
+	w.after(rng.between(2_000_000, 4_000_000), func() { w.raceRemovalWithReference(rng, (step+1)%5) })
 }
 
-// link commits one write; it may be refused.
-func (s *site) link(write fabric.Write) {
+// submitWrite commits one write; it may be refused.
+func (s *site) submitWrite(write fabric.Write) {
 	write.IgnoreAbsent = true
 	s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) {
 		return s.core.Prepare(fabric.Transaction{Writes: []fabric.Write{write}}, s.wall())
@@ -147,11 +147,11 @@ func (s *site) removeOrphans() {
 		return
 	}
 	s.w.count.Orphans += uint64(len(writes))
-	s.remove(writes)
+	s.submitRemovals(writes)
 }
 
-// remove commits the removals that background maintenance has found.
-func (s *site) remove(writes []fabric.Write) {
+// submitRemovals commits the removals that background maintenance has found.
+func (s *site) submitRemovals(writes []fabric.Write) {
 	if len(writes) > 0 {
 		s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) {
 			return s.core.Prepare(fabric.Transaction{Writes: writes}, s.wall())
@@ -166,10 +166,10 @@ func (s *site) readLinked() {
 	}
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
-	shown := map[string]string{}
+	visible := map[string]string{}
 	for _, name := range linkedNames() {
 		if err := v.Each(name, "", false, func(d fabric.Document) bool {
-			shown[d.ID()] = string(d.Text)
+			visible[d.ID()] = string(d.Text)
 			return true
 		}); err != nil {
 			s.w.fail(check.References, s, "reading %s: %v", name, err)
@@ -178,7 +178,7 @@ func (s *site) readLinked() {
 	}
 	s.w.report.Now = s.w.now
 	s.w.count.LinkReads++
-	s.w.ledger.Linked(s.book(), links(), shown, s.w.ledger.Holding(v.Vector()))
+	s.w.ledger.CheckReferences(s.book(), links(), visible, s.w.ledger.Holding(v.Vector()))
 }
 
 // removalWins is a mutant (injected bug) that hides a removed document although references to it should keep it visible.

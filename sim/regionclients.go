@@ -19,8 +19,8 @@ type regionClient struct {
 	seen  map[*personWrite]bool
 }
 
-// fence returns an error if the person (data subject) with this name is moving, has moved or was erased.
-func (m *regionMember) fence(name string) error {
+// checkSubject returns an error if the person (data subject) with this name is moving, has moved or was erased.
+func (m *regionMember) checkSubject(name string) error {
 	s := m.s
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
@@ -28,14 +28,14 @@ func (m *regionMember) fence(name string) error {
 }
 
 // resolve follows the redirects of a moved person, asking a random member of each region. It returns the last member and name,
-// with the result of fence there. The site is nil if a member on the way is not idle, or admits rejects it.
-func (p *planet) resolve(name string, admits func(*site) bool) (s *site, last string, refusal error) {
+// with the result of checkSubject there. The site is nil if a member on the way is not idle, or canServe rejects it.
+func (p *planet) resolve(name string, canServe func(*site) bool) (s *site, last string, refusal error) {
 	for range maxHops {
-		if s = p.anyIdle(p.regionOf(name)); s == nil || !admits(s) {
+		if s = p.pickIdle(p.regionOf(name)); s == nil || !canServe(s) {
 			break
 		}
 		var moved *fabric.Error
-		if refusal = p.members[s].fence(name); !errors.As(refusal, &moved) || moved.Code != fabric.SubjectMoved {
+		if refusal = p.members[s].checkSubject(name); !errors.As(refusal, &moved) || moved.Code != fabric.SubjectMoved {
 			return s, name, refusal
 		}
 		name = moved.MovedTo
@@ -46,8 +46,8 @@ func (p *planet) resolve(name string, admits func(*site) bool) (s *site, last st
 // request reads a person, checks that the session still sees the writes that it saw before, and may add a write.
 func (c *regionClient) request() {
 	p, who := c.p, c.p.people.pick()
-	asked := pick(&p.rng, who.names) // a query over regions can show a new name before the move has ended
-	s, name, refusal := p.resolve(asked, c.admits)
+	requestedName := pick(&p.rng, who.names) // a query over regions can show a new name before the move has ended
+	s, name, refusal := p.resolve(requestedName, c.canServe)
 	moving := codeOf(refusal) == fabric.SubjectMoving
 	if moving && p.cfg.Mutant == "writes-ignore-fence" {
 		c.write(s, who, name, true)
@@ -56,23 +56,24 @@ func (c *regionClient) request() {
 		return
 	}
 	fields := p.fieldsOf(s, name)
-	if len(fields) == 0 && name == asked && name != who.names[0] {
+	if len(fields) == 0 && name == requestedName && name != who.names[0] {
 		return // the moved documents have not reached this member yet
 	}
 	p.count.SessionReads++
 	for _, w := range who.writes {
 		if fields[w.field] {
 			c.seen[w] = true
-		} else if c.seen[w] && w.kept() && !s.w.evicted(s.self) {
+		} else if c.seen[w] && w.hasSurvived() && !s.w.evicted(s.self) {
 			p.fail(check.Session, s, "a session has seen the write %s of %s, and does not see it now", w.field, name)
 		}
 	}
-	c.extend(s, s.core.VisibleVector())
+	c.updateToken(s, s.core.VisibleVector())
 	if p.rng.chance(60) {
 		c.write(s, who, name, false)
 	}
 }
 
+// write sets a new field in one of the person's documents. With ignoreFence, it writes even if the person is moving, moved or erased.
 func (c *regionClient) write(s *site, who *person, name string, ignoreFence bool) {
 	p := c.p
 	w := &personWrite{field: fmt.Sprint("w", len(who.writes)), scope: s.w}
@@ -81,15 +82,15 @@ func (c *regionClient) write(s *site, who *person, name string, ignoreFence bool
 	t := &fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, personsName, pick(&p.rng, personKeys(name)), doc)}, IgnoreSubjects: ignoreFence}
 	p.commit(s, t, func(stamp clock.Stamp, _ error) {
 		if w.stamp = stamp; !stamp.IsZero() {
-			p.members[s].salvage.committed(stamp, t.Writes, true)
+			p.members[s].salvage.recordCommit(stamp, t.Writes, true)
 			c.seen[w] = true
-			c.extend(s, s.w.ledger.SeenBy(stamp))
+			c.updateToken(s, s.w.ledger.SeenBy(stamp))
 		}
 	})
 }
 
-// parse splits a session token into the vector of the site's region and the sections of other fabrics.
-func (c *regionClient) parse(s *site, token string) (own clock.Vector, others sessions.Others) {
+// parseToken splits a session token into the vector of the site's region and the sections of other fabrics.
+func (c *regionClient) parseToken(s *site, token string) (own clock.Vector, others sessions.Others) {
 	if token = strings.TrimPrefix(token, ","); token == "" {
 		return nil, others
 	}
@@ -98,16 +99,16 @@ func (c *regionClient) parse(s *site, token string) (own clock.Vector, others se
 	return own, others
 }
 
-// admits reports whether a member can answer the session without waiting.
-func (c *regionClient) admits(s *site) bool {
-	own, others := c.parse(s, c.token)
+// canServe reports whether a member can answer the session without waiting.
+func (c *regionClient) canServe(s *site) bool {
+	own, others := c.parseToken(s, c.token)
 	return others.Floor() <= s.core.Watermark() && s.w.ledger.Holds(s.book()).Dominates(s.core.Recall(own).Seen)
 }
 
-// extend adds a reply to the token. Now and then the session has also used so many other fabrics that the token is full.
-func (c *regionClient) extend(s *site, seen clock.Vector) {
+// updateToken merges the vector seen into the session token. At random it also fills the token, as if the session had used many other fabrics.
+func (c *regionClient) updateToken(s *site, seen clock.Vector) {
 	const sections = 8 // the number of fabrics that a token can hold
-	own, others := c.parse(s, c.token)
+	own, others := c.parseToken(s, c.token)
 	if c.p.rng.chance(20) {
 		full := c.token
 		if c.p.cfg.Mutant == "token-drops-sections" {
@@ -116,7 +117,7 @@ func (c *regionClient) extend(s *site, seen clock.Vector) {
 		for i := range sections {
 			full += "," + sessions.Token(fabricName, fmt.Sprint("other", i), clock.VectorOf(clock.Row{Origin: 1, Time: 1}))
 		}
-		_, others = c.parse(s, full)
+		_, others = c.parseToken(s, full)
 	}
 	reply := sessions.Reply{Tenant: fabricName, Name: s.w.scope.region, Seen: s.core.Recall(own).Seen.Max(seen), Others: others, Lost: true}
 	c.token = string(sessions.AppendAt(nil, reply, s.core, s.core.Members, func() bool { return true }))

@@ -34,18 +34,18 @@ func placedSpec(name, placement string) fabric.CollectionSpec {
 	return spec
 }
 
-// definitionWork changes schemas in the parent fabric while clients write to its regions, and copies the changes to the regions.
+// schemaDriver changes schemas in the parent fabric while clients write to its regions, and copies the changes to the regions.
 // It checks that every constraint (promise) that a member reports as active holds.
-type definitionWork struct {
+type schemaDriver struct {
 	p        *planet
-	notes    int                         // the last value of noteOption
+	lastNote int                         // the last value of noteOption
 	versions map[string]string           // by value of noteOption: the version of the change that set it
 	newest   map[*fabric.Core]string     // the highest of them that a core has shown
 	copied   map[*site][2]*schema.Schema // the schemas of parent and region when there was last nothing to copy
 }
 
-func newDefinitionWork(p *planet) *definitionWork {
-	return &definitionWork{p: p, versions: map[string]string{}, newest: map[*fabric.Core]string{}, copied: map[*site][2]*schema.Schema{}}
+func newSchemaDriver(p *planet) *schemaDriver {
+	return &schemaDriver{p: p, versions: map[string]string{}, newest: map[*fabric.Core]string{}, copied: map[*site][2]*schema.Schema{}}
 }
 
 func schemaOf(core *fabric.Core) *schema.Schema {
@@ -54,36 +54,36 @@ func schemaOf(core *fabric.Core) *schema.Schema {
 	return v.Ground().Schema
 }
 
-func (d *definitionWork) plan() {
+func (d *schemaDriver) plan() {
 	p := d.p
-	p.untilCalm(700_000, func() {
+	p.repeatUntilHealed(700_000, func() {
 		kind := p.rng.below(8)
 		for range 1 + p.rng.below(2) { // two changes of one kind are concurrent
-			if s := p.anyIdle(p.parent); s != nil {
-				s.submitSchema(d.change(s, kind))
+			if s := p.pickIdle(p.parent); s != nil {
+				s.submitSchema(d.randomChange(s, kind))
 			}
 		}
 	})
-	p.untilCalm(400_000, func() {
-		if s := p.anyIdle(p.parent); s != nil {
-			d.notes++
-			options := map[string]string{noteOption: strconv.Itoa(d.notes)}
+	p.repeatUntilHealed(400_000, func() {
+		if s := p.pickIdle(p.parent); s != nil {
+			d.lastNote++
+			options := map[string]string{noteOption: strconv.Itoa(d.lastNote)}
 			if p.rng.chance(20) && p.evict(s.name, 800_000) {
 				options["last of "+s.book()] = "true" // only its regions get this change
 			}
 			s.submitSchema(fabric.SetProperties(accountsName, fabric.Properties{Extra: options}))
 		}
 	})
-	p.untilCalm(60_000, func() {
-		if s := p.anyIdle(pick(&p.rng, p.regions())); s != nil {
+	p.repeatUntilHealed(60_000, func() {
+		if s := p.pickIdle(pick(&p.rng, p.regions())); s != nil {
 			d.checkPromises(s)
-			p.commit(s, &fabric.Transaction{Writes: []fabric.Write{d.write(s)}}, nil)
+			p.commit(s, &fabric.Transaction{Writes: []fabric.Write{d.randomWrite(s)}}, nil)
 		}
 	})
 }
 
-// change returns a random schema change. kind, from 0 to 7, selects the part of the schema that it affects.
-func (d *definitionWork) change(s *site, kind int) fabric.SchemaChange {
+// randomChange returns a random schema change. kind, from 0 to 7, selects the part of the schema that it affects.
+func (d *schemaDriver) randomChange(s *site, kind int) fabric.SchemaChange {
 	rng := &d.p.rng
 	var index fabric.Index
 	switch kind {
@@ -102,17 +102,17 @@ func (d *definitionWork) change(s *site, kind int) fabric.SchemaChange {
 		fabric.CreateIndex(visitsName, fabric.IndexSpec{Name: "by_at", Type: schema.Persistent, Fields: []string{"at"}}, &index)})
 }
 
-func (d *definitionWork) declare(s *site, collection string, strong bool, invariants string) fabric.SchemaChange {
+func (d *schemaDriver) declare(s *site, collection string, strong bool, invariants string) fabric.SchemaChange {
 	declaration, err := schema.Declare(new(value.Bool(strong)), new(parse(invariants)))
 	if d.p.ok(s, err) {
-		d.p.ok(s, fabric.NameFields(&declaration, s.compileCheck))
+		d.p.ok(s, fabric.RecordCheckFields(&declaration, s.compileCheck))
 	}
 	declaration.By, declaration.Number = s.self, d.p.rng.next()>>12|1 // nonzero, and exact as a JSON number
 	return fabric.SetProperties(collection, fabric.Properties{Declaration: &declaration})
 }
 
-// write returns a write that may break a promise unless the member enforces it.
-func (d *definitionWork) write(s *site) fabric.Write {
+// randomWrite returns a write that may break a promise unless the member enforces it.
+func (d *schemaDriver) randomWrite(s *site) fabric.Write {
 	rng := &d.p.rng
 	anyKey := func() string { return fmt.Sprintf("%s:%s%d", s.w.scope.region, canaryPrefix, rng.below(3)) }
 	key := anyKey()
@@ -136,35 +136,35 @@ func (d *definitionWork) write(s *site) fabric.Write {
 	return patch(accountsName, "email", value.Int(rng.between(1, 5)))
 }
 
-// copy does one round of regionschema.Copier at a member of a region. It reports whether the region's schema was up to date.
-func (d *definitionWork) copy(s *site) bool {
+// copySchema does one round of regionschema.Copier at a member of a region. It reports whether the region's schema was up to date.
+func (d *schemaDriver) copySchema(s *site) bool {
 	p, parent := d.p, d.p.parent.siteNamed(s.name)
 	if !parent.serves() {
 		return false
 	}
-	above, below := schemaOf(parent.core), schemaOf(s.core)
-	if d.copied[s] == [2]*schema.Schema{above, below} {
+	parentSchema, regionSchema := schemaOf(parent.core), schemaOf(s.core)
+	if d.copied[s] == [2]*schema.Schema{parentSchema, regionSchema} {
 		return true
 	}
-	d.checkNote(parent, above)
-	d.checkNote(s, below)
-	down, up := p.tamperCopies(above, below, regionschema.ToRegion(above, below, s.w.scope.region), regionschema.ToParent(above, below))
-	if down != nil {
+	d.checkNote(parent, parentSchema)
+	d.checkNote(s, regionSchema)
+	toRegion, toParent := p.tamperCopies(parentSchema, regionSchema, regionschema.ToRegion(parentSchema, regionSchema, s.w.scope.region), regionschema.ToParent(parentSchema, regionSchema))
+	if toRegion != nil {
 		p.count.Copies++
-		s.submitSchema(down)
+		s.submitSchema(toRegion)
 	}
-	if up != nil {
+	if toParent != nil {
 		p.count.CopiesBack++
-		parent.submitSchema(up)
+		parent.submitSchema(toParent)
 	}
-	if down == nil && up == nil {
-		d.copied[s] = [2]*schema.Schema{above, below}
+	if toRegion == nil && toParent == nil {
+		d.copied[s] = [2]*schema.Schema{parentSchema, regionSchema}
 	}
-	return down == nil
+	return toRegion == nil
 }
 
 // checkNote fails if a setting returns to the value of an earlier change.
-func (d *definitionWork) checkNote(s *site, current *schema.Schema) {
+func (d *schemaDriver) checkNote(s *site, current *schema.Schema) {
 	c, ok := current.Collection(accountsName)
 	if !ok {
 		return
@@ -179,10 +179,10 @@ func (d *definitionWork) checkNote(s *site, current *schema.Schema) {
 	d.newest[s.core] = d.versions[note]
 }
 
-func (d *definitionWork) checkPromises(s *site) {
+func (d *schemaDriver) checkPromises(s *site) {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
-	each := func(collection, promise string, holds func(doc value.Value) bool) {
+	checkAll := func(collection, promise string, holds func(doc value.Value) bool) {
 		if c, ok := v.Collection(collection); !ok || promise != "" && !c.Active(promise) {
 			return
 		} else if promise != "" {
@@ -200,40 +200,40 @@ func (d *definitionWork) checkPromises(s *site) {
 		return member
 	}
 	holders := map[int64]int{}
-	each(accountsName, schema.NameOf(schema.Unique, "email"), func(doc value.Value) bool {
+	checkAll(accountsName, schema.NameOf(schema.Unique, "email"), func(doc value.Value) bool {
 		email, set := field(doc, "email").Int64()
 		holders[email]++
 		return !set || holders[email] == 1
 	})
-	each(accountsName, schema.NameOf(schema.Check, accountCheck), func(doc value.Value) bool {
+	checkAll(accountsName, schema.NameOf(schema.Check, accountCheck), func(doc value.Value) bool {
 		low, _ := field(doc, "low").Int64()
 		high, set := field(doc, "high").Int64()
 		return !set || low <= high
 	})
-	each(accountsName, "", func(doc value.Value) bool {
+	checkAll(accountsName, "", func(doc value.Value) bool {
 		credit, _ := field(doc, "credit").Int64()
 		return credit >= minCredit
 	})
-	each(paymentsName, schema.NameOf(schema.Referring, "account"), func(doc value.Value) bool {
+	checkAll(paymentsName, schema.NameOf(schema.Referring, "account"), func(doc value.Value) bool {
 		_, found, err := v.Get(accountsName, field(doc, "account").Str())
 		return found && err == nil
 	})
 }
 
-// unsettled says how the definitions at the member of a region differ from the parent's, or what is not activated yet.
-func (d *definitionWork) unsettled(s *site) string {
-	above, below := schemaOf(d.p.parent.live()[0].core), schemaOf(s.core)
-	for key, def := range above.Definitions() {
-		if !def.Dropped && def.Placement.Includes(s.w.scope.region) && below.Definition(key) == nil {
+// pendingWork says how the definitions at the member of a region differ from the parent's, or what is not activated yet.
+func (d *schemaDriver) pendingWork(s *site) string {
+	parentSchema, regionSchema := schemaOf(d.p.parent.live()[0].core), schemaOf(s.core)
+	for key, def := range parentSchema.Definitions() {
+		if !def.Dropped && def.Placement.Includes(s.w.scope.region) && regionSchema.Definition(key) == nil {
 			return key + " was not copied"
 		}
 	}
-	for key, def := range below.Definitions() {
-		if other := above.Definition(key); other == nil || other.Dropped != def.Dropped || !def.Dropped && !maps.Equal(def.Versions(), other.Versions()) {
+	for key, def := range regionSchema.Definitions() {
+		if other := parentSchema.Definition(key); other == nil || other.Dropped != def.Dropped || !def.Dropped && !maps.Equal(def.Versions(), other.Versions()) {
 			return "the definition of " + key + " differs from the parent's"
 		}
 	}
-	for _, c := range below.All() {
+	for _, c := range regionSchema.All() {
 		for _, state := range c.States() {
 			if !state.Active && state.Broken.Count == 0 {
 				return state.Name + " of " + c.Name + " is neither active nor broken"
@@ -246,21 +246,21 @@ func (d *definitionWork) unsettled(s *site) string {
 	return ""
 }
 
-// checkEnd verifies that the parent's schema routes to every regional collection, and that the parent stores no regional data.
-func (d *definitionWork) checkEnd() {
+// checkFinal verifies that the parent's schema routes to every regional collection, and that the parent stores no regional data.
+func (d *schemaDriver) checkFinal() {
 	p := d.p
 	for _, w := range p.regions() {
 		s := w.live()[0]
 		d.checkPromises(s)
 		for _, c := range schemaOf(s.core).All() {
-			above, ok := schemaOf(p.parent.live()[0].core).Collection(c.Name)
-			if c.Definition != nil && (!ok || above.Placement == nil || above.Generation != c.Generation || !above.Placement.Includes(w.scope.region)) {
+			inParent, ok := schemaOf(p.parent.live()[0].core).Collection(c.Name)
+			if c.Definition != nil && (!ok || inParent.Placement == nil || inParent.Generation != c.Generation || !inParent.Placement.Includes(w.scope.region)) {
 				p.fail(check.Definitions, s, "the parent does not lead to the rows of %s", c.Key())
 			}
 		}
 	}
 	for _, s := range p.parent.live() {
-		if key, found := p.search(s, canaryPrefix); found {
+		if key, found := p.searchStore(s, canaryPrefix); found {
 			p.fail(check.Residency, s, "regional data is stored under %q", key)
 		}
 	}

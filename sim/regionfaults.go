@@ -11,7 +11,9 @@ func regionalFaults() []string {
 	return []string{"loss", "repeat", "reorder", "cut", "slow", "crash", "evict", "anchor"}
 }
 
-func (p *planet) hasFault(name string) bool { return !p.calm && slices.Contains(p.cfg.faults(), name) }
+func (p *planet) hasFault(name string) bool {
+	return !p.healed && slices.Contains(p.cfg.faults(), name)
+}
 
 func (p *planet) planFaults() {
 	percent := func(fault string, rate float64) float64 {
@@ -25,7 +27,7 @@ func (p *planet) planFaults() {
 	}
 	plan := func(fault string, mean int64, run func(location string)) {
 		if p.hasFault(fault) {
-			p.untilCalm(mean, func() { run(pick(&p.rng, p.parent.sites).name) })
+			p.repeatUntilHealed(mean, func() { run(pick(&p.rng, p.parent.sites).name) })
 		}
 	}
 	plan("cut", 5_000_000, func(location string) { p.isolate(location, p.rng.between(100_000, 2_000_000)) })
@@ -65,19 +67,19 @@ func (p *planet) crash(location string) {
 // evict reports whether the eviction has begun.
 func (p *planet) evict(location string, lag int64) bool {
 	sites := p.sitesAt(location)
-	needed := func(s *site) bool {
+	blocksEviction := func(s *site) bool {
 		return s == s.w.anchor() || len(s.w.serving()) < len(s.w.sites) || s.w.evicted(s.self)
 	}
-	if !p.hasFault("evict") || p.evicting > 0 || slices.ContainsFunc(sites, needed) {
+	if !p.hasFault("evict") || p.evicting > 0 || slices.ContainsFunc(sites, blocksEviction) {
 		return false
 	}
-	away := p.rng.between(2_500_000, 6_000_000)
+	isolationTime := p.rng.between(2_500_000, 6_000_000)
 	for _, s := range sites {
 		p.evicting++
 		if s.w == p.parent || lag == 0 {
-			s.w.isolate(s, lag+away)
+			s.w.isolate(s, lag+isolationTime)
 		} else {
-			p.after(lag, func() { s.w.isolate(s, away) })
+			p.after(lag, func() { s.w.isolate(s, isolationTime) })
 		}
 		self := s.self
 		p.after(lag+300_000, func() { s.w.evict(s, self, func() { p.evicting--; p.reconnect(s, self) }) })
@@ -102,11 +104,11 @@ func (p *planet) reconnect(s *site, evicted clock.Origin) {
 // send carries a call or a reply between two scopes. It may be lost, or arrive again much later.
 func (p *planet) send(from, to *site, arrive func()) {
 	deliver := func() {
-		if p.idle(to) {
+		if p.isIdle(to) {
 			arrive()
 		}
 	}
-	p.parent.net.carry(p.parent.siteNamed(from.name), p.parent.siteNamed(to.name), func() {
+	p.parent.net.transmit(p.parent.siteNamed(from.name), p.parent.siteNamed(to.name), func() {
 		deliver()
 		if p.hasFault("repeat") && p.rng.chance(20) {
 			p.after(p.rng.between(0, 4_000_000), deliver)

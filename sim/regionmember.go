@@ -9,27 +9,27 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// retryAfter is how long a member waits for the outcome of a step before it plans it again, in microseconds.
-const retryAfter = 500_000
+// stepRetryInterval is how long a member waits for the outcome of a step before it plans it again, in microseconds.
+const stepRetryInterval = 500_000
 
 // regionMember takes the place of regionschema.Copier and subject.Runner at one replica of a region. It copies schemas, and moves and erases
 // the data of persons (subjects).
 type regionMember struct {
 	p        *planet
 	s        *site
-	busy     map[string]int64 // when a running step may be retried; mostly by the hash that identifies its subject's record
+	retryAt  map[string]int64 // when a running step may be retried; mostly by the hash that identifies its subject's record
 	salvage  salvager
 	purging  bool // the open batch belongs to a purge; read by mutants (injected bugs)
 	deciding bool // an import or a refusal is being prepared, for a mutant
 }
 
 func newRegionMember(p *planet, s *site) *regionMember {
-	m := &regionMember{p: p, s: s, busy: map[string]int64{}, salvage: salvager{p: p, s: s}}
-	p.every(regionalTick, func() {
-		if p.idle(s) && p.definitions.copy(s) {
+	m := &regionMember{p: p, s: s, retryAt: map[string]int64{}, salvage: salvager{p: p, s: s}}
+	p.repeat(regionalTick, func() {
+		if p.isIdle(s) && p.definitions.copySchema(s) {
 			salvaged := m.salvage.step()
 			m.takeSteps()
-			if salvaged && p.idle(s) {
+			if salvaged && p.isIdle(s) {
 				m.purge()
 			}
 		}
@@ -37,28 +37,28 @@ func newRegionMember(p *planet, s *site) *regionMember {
 	return m
 }
 
-func (m *regionMember) open() *subject.State {
+func (m *regionMember) openState() *subject.State {
 	return subject.Open(m.s.core, m.s.w.scope.region, m.s.wall())
 }
 
-// begin marks a record as busy for retryAfter. It returns false if the record is busy already.
-func (m *regionMember) begin(hash string) bool {
-	if m.busy[hash] > m.p.now {
+// tryBegin marks a record as busy for stepRetryInterval. It returns false if the record is busy already.
+func (m *regionMember) tryBegin(hash string) bool {
+	if m.retryAt[hash] > m.p.now {
 		return false
 	}
-	m.busy[hash] = m.p.now + retryAfter
+	m.retryAt[hash] = m.p.now + stepRetryInterval
 	return true
 }
 
 func (m *regionMember) commit(hash string, t *fabric.Transaction) {
-	if t != nil && m.begin(hash) {
-		m.p.commit(m.s, t, func(clock.Stamp, error) { delete(m.busy, hash) })
+	if t != nil && m.tryBegin(hash) {
+		m.p.commit(m.s, t, func(clock.Stamp, error) { delete(m.retryAt, hash) })
 	}
 }
 
-// plan commits the transaction that next derives from the current state.
-func (m *regionMember) plan(hash string, next func(*subject.State) (*fabric.Transaction, error)) {
-	state := m.open()
+// planAndCommit commits the transaction that next derives from the current state.
+func (m *regionMember) planAndCommit(hash string, next func(*subject.State) (*fabric.Transaction, error)) {
+	state := m.openState()
 	defer state.Close()
 	if t, err := next(state); m.p.ok(m.s, err) {
 		m.commit(hash, t)
@@ -67,10 +67,10 @@ func (m *regionMember) plan(hash string, next func(*subject.State) (*fabric.Tran
 
 // takeSteps advances each unfinished move and erasure.
 func (m *regionMember) takeSteps() {
-	if !m.p.idle(m.s) {
+	if !m.p.isIdle(m.s) {
 		return
 	}
-	state := m.open()
+	state := m.openState()
 	defer state.Close()
 	active, err := state.Active()
 	m.p.ok(m.s, err)
@@ -80,19 +80,19 @@ func (m *regionMember) takeSteps() {
 		case !m.p.ok(m.s, err):
 		case step.Commit != nil:
 			m.commit(hash, step.Commit)
-		case step.Offer != nil && m.begin("call "+hash):
-			m.offer(*step.Offer)
-		case len(step.Notify) > 0 && m.begin("call "+hash):
-			m.notify(hash, step.Notify)
+		case step.Offer != nil && m.tryBegin("call "+hash):
+			m.sendOffer(*step.Offer)
+		case len(step.Notify) > 0 && m.tryBegin("call "+hash):
+			m.propagateErasure(hash, step.Notify)
 		}
 	}
 }
 
-// offer sends the documents of a moving subject to a member of the target region, and commits the answer.
-func (m *regionMember) offer(o subject.Offer) {
+// sendOffer sends the documents of a moving subject to a member of the target region, and commits the answer.
+func (m *regionMember) sendOffer(o subject.Offer) {
 	p := m.p
 	answered := func(a *subject.Answer) {
-		m.plan(o.From.Record, func(state *subject.State) (*fabric.Transaction, error) {
+		m.planAndCommit(o.From.Record, func(state *subject.State) (*fabric.Transaction, error) {
 			t, err := state.Answered(&o, a)
 			if t != nil && a.Imported {
 				p.count.Imports++
@@ -104,27 +104,27 @@ func (m *regionMember) offer(o subject.Offer) {
 	}
 	target := pick(&p.rng, p.regionOf(o.To).sites)
 	p.send(m.s, target, func() {
-		p.members[target].receive(o, 10, func(a *subject.Answer) { p.send(target, m.s, func() { answered(a) }) })
+		p.members[target].receiveOffer(o, 10, func(a *subject.Answer) { p.send(target, m.s, func() { answered(a) }) })
 	})
-	if p.cfg.Mutant == "reopen-on-timeout" && !p.calm {
-		m.s.later(retryAfter, func() { answered(&subject.Answer{Refusal: "timeout"}) })
+	if p.cfg.Mutant == "reopen-on-timeout" && !p.healed {
+		m.s.later(stepRetryInterval, func() { answered(&subject.Answer{Refusal: "timeout"}) })
 	}
 }
 
-// receive imports or refuses an offer. It replies once all members have the decision, and checks for that up to polls more times.
-func (m *regionMember) receive(o subject.Offer, polls int, reply func(*subject.Answer)) {
+// receiveOffer imports or refuses an offer. It replies once all members have the decision, and checks for that up to polls more times.
+func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subject.Answer)) {
 	p, s := m.p, m.s
-	if !p.idle(s) {
+	if !p.isIdle(s) {
 		return
 	}
-	if who := p.people.named(o.To); !slices.Contains(who.offered, o.To) {
+	if who := p.people.findByName(o.To); !slices.Contains(who.offered, o.To) {
 		who.offered = append(who.offered, o.To)
 	}
 	decided := o
 	if p.rng.chance(25) {
 		decided.Refusal = "a promise or a schema stands against it"
 	}
-	state := m.open()
+	state := m.openState()
 	defer state.Close()
 	if p.cfg.Mutant == "answer-before-stable" {
 		state.Stable = s.w.ledger.Holds(s.book())
@@ -137,16 +137,16 @@ func (m *regionMember) receive(o subject.Offer, polls int, reply func(*subject.A
 		m.tamperRepeatedOffer(&o, answer)
 		reply(answer)
 		return
-	case t != nil && m.begin(o.To):
-		m.decide(t)
+	case t != nil && m.tryBegin(o.To):
+		m.commitDecision(t)
 	}
 	if polls > 0 {
-		s.later(regionalTick, func() { m.receive(o, polls-1, reply) })
+		s.later(regionalTick, func() { m.receiveOffer(o, polls-1, reply) })
 	}
 }
 
-// decide commits an import or a refusal. Now and then the member is evicted before any other member has the decision.
-func (m *regionMember) decide(t *fabric.Transaction) {
+// commitDecision commits an import or a refusal. Now and then the member is evicted before any other member has the decision.
+func (m *regionMember) commitDecision(t *fabric.Transaction) {
 	p, s := m.p, m.s
 	s.submit(&commit{
 		prepare: func() (*fabric.Prepared, error) {
@@ -160,45 +160,45 @@ func (m *regionMember) decide(t *fabric.Transaction) {
 				p.after(3*regionalTick, func() { p.evict(s.name, 0) })
 			}
 		},
-		done: func(_ bool, stamp clock.Stamp) { m.salvage.committed(stamp, t.Writes, false) },
+		done: func(_ bool, stamp clock.Stamp) { m.salvage.recordCommit(stamp, t.Writes, false) },
 	})
 }
 
-// notify passes an erasure on to the names (key prefixes) that its subject had in other regions.
-func (m *regionMember) notify(hash string, erasures []subject.Erasure) {
+// propagateErasure passes an erasure on to the names (key prefixes) that its subject had in other regions.
+func (m *regionMember) propagateErasure(hash string, erasures []subject.Erasure) {
 	p, settled := m.p, map[subject.Link]bool{}
 	for _, e := range erasures {
 		target := pick(&p.rng, p.region(e.Region).sites)
 		p.send(m.s, target, func() {
-			if !p.members[target].closeEarlier(e) {
+			if !p.members[target].eraseFormerName(e) {
 				return
 			}
 			p.send(target, m.s, func() {
 				if settled[e.Link] = true; len(settled) == len(erasures) {
-					m.plan(hash, func(state *subject.State) (*fabric.Transaction, error) { return state.Notified(hash, e.Now) })
+					m.planAndCommit(hash, func(state *subject.State) (*fabric.Transaction, error) { return state.Notified(hash, e.Now) })
 				}
 			})
 		})
 	}
 }
 
-// closeEarlier erases an earlier name of a subject, and reports whether all members of the region have that erasure.
-func (m *regionMember) closeEarlier(e subject.Erasure) bool {
-	state := m.open()
+// eraseFormerName erases an earlier name of a subject, and reports whether all members of the region have that erasure.
+func (m *regionMember) eraseFormerName(e subject.Erasure) bool {
+	state := m.openState()
 	defer state.Close()
 	t, refusal := state.Erase(e)
 	m.commit(e.Record, t)
-	settled, err := state.Settled(e.Record)
+	settled, err := state.IsStable(e.Record)
 	return m.p.ok(m.s, err) && settled && t == nil && refusal == nil
 }
 
 // purge makes one pass over the store for each subject whose remaining data this member must delete, and confirms the purges that are done.
 func (m *regionMember) purge() {
-	state := m.open()
+	state := m.openState()
 	defer state.Close()
 	due, endings, err := state.Purges()
 	m.p.ok(m.s, err)
-	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.begin("purge "+one.Hash) || !m.pass(one) })
+	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.tryBegin("purge "+one.Hash) || !m.runPurgePass(one) })
 	if len(due) > 0 {
 		m.salvage.clean()
 		m.p.commit(m.s, state.Confirm(due), nil)
@@ -208,8 +208,8 @@ func (m *regionMember) purge() {
 	}
 }
 
-func (m *regionMember) pass(one subject.Purge) (done bool) {
-	s, pass := m.s, fabric.Erasure{Subjects: []string{one.Hash}, Now: one.Now}.Purge()
+func (m *regionMember) runPurgePass(purge subject.Purge) (done bool) {
+	s, pass := m.s, fabric.Erasure{Subjects: []string{purge.Hash}, Now: purge.Now}.Purge()
 	m.purging = true
 	defer func() { m.purging = false }()
 	for more := true; more && s.up; {
@@ -220,22 +220,22 @@ func (m *regionMember) pass(one subject.Purge) (done bool) {
 		s.seal()
 	}
 	if pass.WaitsFor != "" {
-		s.w.trace("%s: the purge of %s waits for %s", s, one.Hash, pass.WaitsFor)
+		s.w.trace("%s: the purge of %s waits for %s", s, purge.Hash, pass.WaitsFor)
 	}
 	return len(pass.Done) > 0
 }
 
-// unsettled describes the member's unfinished work, or returns "".
-func (m *regionMember) unsettled() string {
-	state := m.open()
+// pendingWork describes the member's unfinished work, or returns "".
+func (m *regionMember) pendingWork() string {
+	state := m.openState()
 	defer state.Close()
 	active, err := state.Active()
 	switch {
-	case !m.p.idle(m.s):
+	case !m.p.isIdle(m.s):
 		return "a commit is under way"
 	case m.p.ok(m.s, err) && len(active) > 0:
 		return "the move or erasure of " + active[0] + " has not ended"
-	case !m.salvage.ended():
+	case !m.salvage.isDone():
 		return "the salvage has not ended"
 	}
 	return ""

@@ -48,8 +48,8 @@ func RegionMutants() []Mutant {
 
 // tamperCopies changes what the copier commits in the region (down) and in the parent (up).
 func (p *planet) tamperCopies(parent, region *schema.Schema, down, up fabric.SchemaChange) (_, _ fabric.SchemaChange) {
-	above, _ := parent.Collection(accountsName)
-	below, copied := region.Collection(accountsName)
+	inParent, _ := parent.Collection(accountsName)
+	inRegion, copied := region.Collection(accountsName)
 	set := func(option, text string) fabric.SchemaChange {
 		return fabric.SetProperties(accountsName, fabric.Properties{Extra: map[string]string{option: text}})
 	}
@@ -58,17 +58,17 @@ func (p *planet) tamperCopies(parent, region *schema.Schema, down, up fabric.Sch
 	case mutant == "schema-one-way":
 		up = nil
 	case mutant == "schema-last-writer":
-		if versions, note := p.definitions.versions, above.Extra[noteOption]; versions[note] > versions[below.Extra[noteOption]] {
+		if versions, note := p.definitions.versions, inParent.Extra[noteOption]; versions[note] > versions[inRegion.Extra[noteOption]] {
 			down = set(noteOption, note)
 		}
-	case mutant == "schema-active-at-once" && slices.ContainsFunc(below.Promises.Names(), func(name string) bool { return !below.Active(name) }):
-		down = set(schema.ExtraActive, (&schema.Activation{Active: below.Promises.Numbers}).Text())
+	case mutant == "schema-active-at-once" && slices.ContainsFunc(inRegion.Promises.Names(), func(name string) bool { return !inRegion.Active(name) }):
+		down = set(schema.ExtraActive, (&schema.Activation{Active: inRegion.Promises.Numbers}).Text())
 	}
 	return down, up
 }
 
-// usurpingDB tells a member that it is the home (the only writer) of a subject's record, while it decides on an import.
-// The key that stores the home begins with "t:".
+// usurpingDB is a mutant that makes a member believe, while it decides on an import, that it is the home (the only writer) of
+// the subject's record. The key that stores the home begins with "t:".
 type usurpingDB struct {
 	kv.DB
 	s *site
@@ -89,9 +89,9 @@ func (m *regionMember) tamperStep(state *subject.State, hash string, step subjec
 	if !exports && m.p.cfg.Mutant != "remove-before-stable" {
 		return step
 	}
-	hasty := *state
-	hasty.Stable = m.s.w.ledger.Holds(m.s.book())
-	if early, err := hasty.Step(hash); err == nil && exports == (early.Offer != nil) {
+	allStable := *state
+	allStable.Stable = m.s.w.ledger.Holds(m.s.book())
+	if early, err := allStable.Step(hash); err == nil && exports == (early.Offer != nil) {
 		return early
 	}
 	return step
@@ -124,7 +124,7 @@ func (p *planet) tamperPart(who *person, part subject.Part) subject.Part {
 	return part
 }
 
-// sparingDB loses deletions of a purge.
+// sparingDB implements the mutants that skip some of the deletions of a purge.
 type sparingDB struct {
 	kv.DB
 	s *site
@@ -141,21 +141,21 @@ func (d sparingDB) NewBatch() kv.Batch { return sparingBatch{d.DB.NewBatch(), d.
 // Apply implements kv.DB.
 func (d sparingDB) Apply(b kv.Batch) (kv.Pending, error) { return d.DB.Apply(b.(sparingBatch).Batch) }
 
-func (b sparingBatch) spares(mutant string, space byte, key []byte) bool {
+func (b sparingBatch) skipsDeletion(mutant string, space byte, key []byte) bool {
 	m := b.s.w.scope.planet.members[b.s]
 	return b.s.w.mutant == mutant && m != nil && m.purging && bytes.HasPrefix(key, layout.NewKeys(fabricNumber).Space(nil, space))
 }
 
 // Delete implements kv.Batch.
 func (b sparingBatch) Delete(key []byte) {
-	if !b.spares("sweep-skips-conflicts", layout.Conflicts, key) {
+	if !b.skipsDeletion("sweep-skips-conflicts", layout.Conflicts, key) {
 		b.Batch.Delete(key)
 	}
 }
 
 // DeleteRange implements kv.Batch.
 func (b sparingBatch) DeleteRange(lower, upper []byte) {
-	if !b.spares("sweep-keeps-log-tail", layout.Log, lower) {
+	if !b.skipsDeletion("sweep-keeps-log-tail", layout.Log, lower) {
 		b.Batch.DeleteRange(lower, upper)
 		return
 	}

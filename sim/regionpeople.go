@@ -18,18 +18,18 @@ const (
 	personsName  = "persons"
 	canaryPrefix = "canary" // marks regional data, so that a search of a store finds it
 	livePersons  = 3        // few, so that requests, moves and erasures race
-	maxHops      = 64       // of redirects and links; only a mutant makes a cycle
+	maxHops      = 64       // limits the redirects and links that are followed; only a mutant makes a cycle
 )
 
 // person is a data subject: the owner of some regional documents. Its name is their key prefix, and changes with each move to another region.
 type person struct {
-	canary  string   // occurs in each of its names and values
-	names   []string // the first, and the target of every attempt to move
-	offered []string // the names under which a region has received its documents
-	writes  []*personWrite
-	erasing bool // an erasure was requested
-	now     bool // the erasure does not wait for the log's retention to pass
-	erased  bool // all regions have confirmed the erasure in a subject.Receipt
+	canary    string   // occurs in each of its names and values
+	names     []string // the original name, then the target name of every attempted move
+	offered   []string // the names under which a region has received its documents
+	writes    []*personWrite
+	erasing   bool // an erasure was requested
+	immediate bool // the erasure does not wait for the log's retention to pass
+	erased    bool // all regions have confirmed the erasure in a subject.Receipt
 }
 
 // personWrite sets a field that no other write sets.
@@ -39,8 +39,8 @@ type personWrite struct {
 	stamp clock.Stamp // zero unless it was acknowledged
 }
 
-// kept reports whether the write was acknowledged and not lost in an eviction.
-func (w *personWrite) kept() bool {
+// hasSurvived reports whether the write was acknowledged and not lost in an eviction.
+func (w *personWrite) hasSurvived() bool {
 	end, closed := w.scope.ledger.End(w.stamp.Origin)
 	return !w.stamp.IsZero() && (!closed || w.stamp.Time <= end)
 }
@@ -56,10 +56,10 @@ func newPopulation(p *planet) *population { return &population{p: p} }
 func (o *population) plan() {
 	for range 2 {
 		c := &regionClient{p: o.p, seen: map[*personWrite]bool{}}
-		o.p.untilCalm(50_000, c.request)
+		o.p.repeatUntilHealed(50_000, c.request)
 	}
-	o.p.untilCalm(400_000, o.moveOrErase)
-	o.p.every(3*regionalTick, func() {
+	o.p.repeatUntilHealed(400_000, o.moveOrErase)
+	o.p.repeat(3*regionalTick, func() {
 		for _, who := range o.all {
 			if who.erasing && !who.erased {
 				o.erase(who)
@@ -80,7 +80,7 @@ func (o *population) pick() *person {
 	return who
 }
 
-func (o *population) named(name string) *person {
+func (o *population) findByName(name string) *person {
 	return o.all[slices.IndexFunc(o.all, func(who *person) bool { return strings.Contains(name, who.canary) })]
 }
 
@@ -89,7 +89,7 @@ func (p *planet) regionOf(name string) *world { return p.region(subject.LinkTo(n
 func (o *population) moveOrErase() {
 	p, who := o.p, o.pick()
 	if !who.erasing && len(who.writes) > 0 && p.rng.chance(float64(10*len(who.names))) {
-		who.erasing, who.now = true, p.rng.chance(90)
+		who.erasing, who.immediate = true, p.rng.chance(90)
 		return
 	}
 	s, name, _ := p.resolve(who.names[0], func(*site) bool { return true })
@@ -101,7 +101,7 @@ func (o *population) moveOrErase() {
 	if p.cfg.Mutant == "keep-name" {
 		newName = target.scope.region + ":" + who.canary + "0"
 	}
-	state := p.members[s].open()
+	state := p.members[s].openState()
 	defer state.Close()
 	if t, _ := state.Move(name, newName); t != nil { // a subject that is moving, moved, erased or empty is refused
 		if !slices.Contains(who.names, newName) {
@@ -114,12 +114,12 @@ func (o *population) moveOrErase() {
 // erase is one request for an erasure, which the caller repeats until the receipt is complete.
 func (o *population) erase(who *person) {
 	p, hops := o.p, 0
-	ask := func(link subject.Link, erasure *subject.Erasure) subject.Part {
-		s := p.anyIdle(p.region(link.Region))
+	queryRegion := func(link subject.Link, erasure *subject.Erasure) subject.Part {
+		s := p.pickIdle(p.region(link.Region))
 		if hops++; s == nil || hops > maxHops {
 			return subject.Part{Link: link, State: subject.Pending}
 		}
-		state := p.members[s].open()
+		state := p.members[s].openState()
 		defer state.Close()
 		if erasure != nil {
 			t, _ := state.Erase(*erasure) // refused while the subject is moving
@@ -129,15 +129,15 @@ func (o *population) erase(who *person) {
 		p.ok(s, err)
 		return part
 	}
-	last := subject.Erasure{Link: subject.LinkTo(who.names[0]), Name: who.names[0], Now: who.now}
-	part := ask(last.Link, &last)
-	for ; part.Next != (subject.Link{}); part = ask(last.Link, &last) {
+	last := subject.Erasure{Link: subject.LinkTo(who.names[0]), Name: who.names[0], Now: who.immediate}
+	part := queryRegion(last.Link, &last)
+	for ; part.Next != (subject.Link{}); part = queryRegion(last.Link, &last) {
 		last.Link, last.Name = part.Next, part.NextName
 	}
 	if part.State == subject.Pending {
 		return // the request has failed, or its commit is under way
 	}
-	receipt := subject.Collect(last.Link, func(link subject.Link) subject.Part { return p.tamperPart(who, ask(link, nil)) })
+	receipt := subject.Collect(last.Link, func(link subject.Link) subject.Part { return p.tamperPart(who, queryRegion(link, nil)) })
 	if who.erased = receipt.Complete; !who.erased {
 		return
 	}
@@ -157,18 +157,18 @@ func (o *population) checkErased(who *person) {
 			if w.evicted(s.self) {
 				continue // a receipt lists evicted members, and guarantees nothing about their data
 			}
-			if key, found := o.p.search(s, who.canary); found {
+			if key, found := o.p.searchStore(s, who.canary); found {
 				o.p.fail(check.Erasure, s, "after a complete receipt, %q holds data of %s", key, who.canary)
 			}
-			if o.p.members[s].salvage.holds(who.canary) {
+			if o.p.members[s].salvage.fileContains(who.canary) {
 				o.p.fail(check.Erasure, s, "after a complete receipt, the salvage file holds data of %s", who.canary)
 			}
 		}
 	}
 }
 
-// search finds a text in the keys and values of a store.
-func (p *planet) search(s *site, text string) (record string, found bool) {
+// searchStore finds a text in the keys and values of a store.
+func (p *planet) searchStore(s *site, text string) (record string, found bool) {
 	space, wanted := layout.Prefix(fabricNumber), []byte(text)
 	it, err := s.disk.Scan(space, layout.End(space))
 	if !p.ok(s, err) {
@@ -200,15 +200,15 @@ func (p *planet) fieldsOf(s *site, name string) map[string]bool {
 	return fields
 }
 
-func (o *population) unsettled() string {
+func (o *population) pendingWork() string {
 	if i := slices.IndexFunc(o.all, func(who *person) bool { return who.erasing && !who.erased }); i >= 0 {
 		return "the receipt of " + o.all[i].canary + " is not complete"
 	}
 	return ""
 }
 
-// checkEnd verifies that each person is erased, or exists once with all its writes.
-func (o *population) checkEnd() {
+// checkFinal verifies that each person is erased, or exists once with all its writes.
+func (o *population) checkFinal() {
 	p := o.p
 	for _, who := range o.all {
 		if who.erased {
@@ -219,13 +219,13 @@ func (o *population) checkEnd() {
 		for _, name := range who.names {
 			s := p.regionOf(name).live()[0]
 			if shown := p.fieldsOf(s, name); len(shown) > 0 {
-				if fields != nil || p.members[s].fence(name) != nil {
+				if fields != nil || p.members[s].checkSubject(name) != nil {
 					p.fail(check.Relocation, s, "%s is a second copy of its person", name)
 				}
 				fields = shown
 			}
 		}
-		if i := slices.IndexFunc(who.writes, func(w *personWrite) bool { return w.kept() && !fields[w.field] }); i >= 0 {
+		if i := slices.IndexFunc(who.writes, func(w *personWrite) bool { return w.hasSurvived() && !fields[w.field] }); i >= 0 {
 			p.fail(check.Relocation, who.writes[i].scope.anchor(), "%s has lost the write %s at %s", who.canary, who.writes[i].field, who.writes[i].stamp)
 		}
 	}

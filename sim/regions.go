@@ -21,10 +21,10 @@ type planet struct {
 	rng         random
 	parent      *world
 	scopes      []*world // the parent, then the regions
-	calm        bool     // faults and clients have stopped
+	healed      bool     // faults and clients have stopped
 	evicting    int      // evictions that are planned or under way
 	count       Regional
-	definitions *definitionWork
+	definitions *schemaDriver
 	people      *population
 	members     map[*site]*regionMember
 }
@@ -42,7 +42,7 @@ const (
 
 func runRegions(cfg Config) (Result, error) {
 	p := &planet{schedule: &schedule{}, cfg: cfg, rng: random{cfg.Seed}, members: map[*site]*regionMember{}}
-	p.definitions, p.people = newDefinitionWork(p), newPopulation(p)
+	p.definitions, p.people = newSchemaDriver(p), newPopulation(p)
 	// The regions overlap, and every location is outside one of them.
 	if err := cmp.Or(p.addScope("", 0, 1, 2, 3, 4), p.addScope("eu", 0, 1, 2), p.addScope("us", 3, 4, 2), p.addScope("ap", 0, 4)); err != nil {
 		return Result{}, fmt.Errorf("sim: seed %d: setting up: %w", cfg.Seed, err)
@@ -118,29 +118,29 @@ func (p *planet) region(name string) *world {
 	return p.scopes[slices.IndexFunc(p.scopes, func(w *world) bool { return w.scope.region == name })]
 }
 
-// idle reports whether a site serves and all that it shows is durable. Production waits for that before it acts on a read.
-func (p *planet) idle(s *site) bool {
+// isIdle reports whether a site takes requests and all its visible commits are durable. Production waits for that before it acts on a read.
+func (p *planet) isIdle(s *site) bool {
 	return s.serves() && len(s.flight)+len(s.open) == 0 && !s.sealing
 }
 
-// anyIdle picks a site of a scope, or returns nil if that one cannot answer now.
-func (p *planet) anyIdle(w *world) *site {
-	if s := pick(&p.rng, w.sites); p.idle(s) {
+// pickIdle picks a random site of a scope. It returns nil if the site is not idle.
+func (p *planet) pickIdle(w *world) *site {
+	if s := pick(&p.rng, w.sites); p.isIdle(s) {
 		return s
 	}
 	return nil
 }
 
-// every repeats an action at random intervals for the rest of the run.
-func (p *planet) every(mean int64, run func()) {
+// repeat repeats an action at random intervals for the rest of the run.
+func (p *planet) repeat(mean int64, run func()) {
 	p.after(p.rng.between(mean/2, mean*3/2), func() {
 		run()
-		p.every(mean, run)
+		p.repeat(mean, run)
 	})
 }
 
-// untilCalm repeats an action during the safety phase.
-func (p *planet) untilCalm(mean int64, run func()) {
+// repeatUntilHealed repeats an action during the safety phase, in which faults are injected. mean is the mean interval in microseconds.
+func (p *planet) repeatUntilHealed(mean int64, run func()) {
 	p.parent.repeatedly(&p.rng, mean, p.cfg.Duration.Microseconds(), func(*random) { run() })
 }
 
@@ -183,14 +183,14 @@ func (p *planet) ok(s *site, err error) bool {
 
 // finish ends the faults, waits until all work has ended, and checks the result. Evicted locations still rejoin during the wait.
 func (p *planet) finish() {
-	p.calm = true
+	p.healed = true
 	for _, w := range p.scopes {
 		w.net.quiet()
 	}
 	report := p.parent.report
 	for step := 0; report.Count == 0; step++ {
 		p.until(p.now+healStep, p.parent.stop)
-		why := p.unsettled()
+		why := p.pendingWork()
 		if why == "" {
 			break
 		}
@@ -201,8 +201,8 @@ func (p *planet) finish() {
 	if report.Count > 0 {
 		return
 	}
-	p.people.checkEnd()
-	p.definitions.checkEnd()
+	p.people.checkFinal()
+	p.definitions.checkFinal()
 	for _, w := range p.scopes {
 		w.checkLeft()
 		for _, s := range w.live() {
@@ -212,8 +212,8 @@ func (p *planet) finish() {
 	}
 }
 
-// unsettled describes some unfinished work, or returns "".
-func (p *planet) unsettled() string {
+// pendingWork describes some unfinished work, or returns "".
+func (p *planet) pendingWork() string {
 	if p.evicting > 0 {
 		return "an eviction is under way"
 	}
@@ -224,10 +224,10 @@ func (p *planet) unsettled() string {
 	}
 	for _, w := range p.regions() {
 		for _, s := range w.live() {
-			if why := cmp.Or(p.definitions.unsettled(s), p.members[s].unsettled()); why != "" {
+			if why := cmp.Or(p.definitions.pendingWork(s), p.members[s].pendingWork()); why != "" {
 				return fmt.Sprintf("%s at %s: %s", w.scope.region, s.name, why)
 			}
 		}
 	}
-	return p.people.unsettled()
+	return p.people.pendingWork()
 }

@@ -12,30 +12,30 @@ import (
 // It stands in for the salvage file and fabric.Recommit, which need a running location. The core decides, as for any
 // write, whether to refuse one because its person (data subject) was moved or erased.
 type salvager struct {
-	p       *planet
-	s       *site
-	self    clock.Origin // the location's incarnation (its identity from a join to an eviction) at the last collect
-	own     []ownWrite   // local writes that an eviction could still lose
-	file    []ownWrite   // what earlier incarnations had not sent
-	queue   []ownWrite   // the part of file that is still to be committed
-	retryAt int64
+	p           *planet
+	s           *site
+	self        clock.Origin // the location's incarnation (its identity from a join to an eviction) at the last collect
+	localWrites []localWrite // local writes that an eviction could still lose
+	file        []localWrite // what earlier incarnations had not sent
+	queue       []localWrite // the part of file that is still to be committed
+	retryAt     int64
 }
 
-type ownWrite struct {
+type localWrite struct {
 	fabric.Write
 	stamp    clock.Stamp
 	recommit bool // false for the import of a moved person, which is never committed again
 }
 
-func (v *salvager) committed(stamp clock.Stamp, writes []fabric.Write, recommit bool) {
+func (v *salvager) recordCommit(stamp clock.Stamp, writes []fabric.Write, recommit bool) {
 	for _, w := range writes {
 		if w.Collection == personsName && !stamp.IsZero() {
-			v.own = append(v.own, ownWrite{w, stamp, recommit})
+			v.localWrites = append(v.localWrites, localWrite{w, stamp, recommit})
 		}
 	}
 }
 
-func (v *salvager) ended() bool { return v.self == v.s.self && len(v.queue) == 0 }
+func (v *salvager) isDone() bool { return v.self == v.s.self && len(v.queue) == 0 }
 
 // step commits the next unsent write, and reports whether the salvage has ended.
 func (v *salvager) step() bool {
@@ -43,16 +43,16 @@ func (v *salvager) step() bool {
 		v.collect()
 	}
 	if len(v.queue) == 0 || v.p.now < v.retryAt {
-		return v.ended()
+		return v.isDone()
 	}
 	next := v.queue[0]
-	v.retryAt = v.p.now + retryAfter
+	v.retryAt = v.p.now + stepRetryInterval
 	t := &fabric.Transaction{Writes: []fabric.Write{next.Write}, IgnoreSubjects: v.p.cfg.Mutant == "salvage-ignores-fence"}
 	v.p.commit(v.s, t, func(stamp clock.Stamp, refusal error) {
 		if codeOf(refusal) != fabric.SubjectMoving {
 			v.p.count.Salvaged++
-			v.committed(stamp, t.Writes, true)
-			v.queue, v.retryAt = slices.DeleteFunc(v.queue, func(w ownWrite) bool { return w.stamp == next.stamp }), 0
+			v.recordCommit(stamp, t.Writes, true)
+			v.queue, v.retryAt = slices.DeleteFunc(v.queue, func(w localWrite) bool { return w.stamp == next.stamp }), 0
 		}
 	})
 	return false
@@ -64,7 +64,7 @@ func (v *salvager) collect() {
 	if _, closed := ledger.End(v.self); !closed && v.self != 0 {
 		return
 	}
-	v.own = slices.DeleteFunc(v.own, func(w ownWrite) bool {
+	v.localWrites = slices.DeleteFunc(v.localWrites, func(w localWrite) bool {
 		end, closed := ledger.End(w.stamp.Origin)
 		if closed && w.stamp.Time > end {
 			if v.file = append(v.file, w); w.recommit {
@@ -79,12 +79,12 @@ func (v *salvager) collect() {
 
 // clean removes the writes of erased and moved subjects from the file.
 func (v *salvager) clean() {
-	v.file = slices.DeleteFunc(v.file, func(w ownWrite) bool {
-		code := codeOf(v.p.members[v.s].fence(w.Key))
+	v.file = slices.DeleteFunc(v.file, func(w localWrite) bool {
+		code := codeOf(v.p.members[v.s].checkSubject(w.Key))
 		return (code == fabric.SubjectErased || code == fabric.SubjectMoved) && v.p.cfg.Mutant != "salvage-file-kept"
 	})
 }
 
-func (v *salvager) holds(canary string) bool {
-	return slices.ContainsFunc(v.file, func(w ownWrite) bool { return strings.Contains(w.Key, canary) })
+func (v *salvager) fileContains(canary string) bool {
+	return slices.ContainsFunc(v.file, func(w localWrite) bool { return strings.Contains(w.Key, canary) })
 }

@@ -54,7 +54,7 @@ type subscriber struct {
 	claims          partition.Claims
 	waiters         map[*partition.Claim][]func() // called when the claim has finished
 	terms           int                           // the number of terms (periods of ownership of a partition) that it has generated
-	won             map[string]int                // committed claims, by the key of the partition
+	claimCounts     map[string]int                // committed claims, by the key of the partition
 	lastCheckpoint  clock.Time                    // the time of the last checkpoint that was committed here
 	foundersKnownAt int64                         // when it first knew all locations that created the fabric (its founders)
 }
@@ -73,7 +73,7 @@ func (k *subscriber) resetIfRestarted() bool {
 		return false
 	}
 	k.core, k.declaring = k.s.core, false
-	k.scheduler, k.claims, k.waiters, k.won = partition.Scheduler{}, partition.Claims{}, map[*partition.Claim][]func(){}, map[string]int{}
+	k.scheduler, k.claims, k.waiters, k.claimCounts = partition.Scheduler{}, partition.Claims{}, map[*partition.Claim][]func(){}, map[string]int{}
 	return true
 }
 
@@ -93,8 +93,8 @@ func (k *subscriber) open() (v *fabric.View, coll *fabric.Collection, ok bool) {
 	return v, coll, true
 }
 
-// all lists the partitions.
-func (k *subscriber) all() []partition.Partition {
+// allPartitions lists the partitions.
+func (k *subscriber) allPartitions() []partition.Partition {
 	var origins []clock.Origin
 	for _, m := range k.core.Members().Members() {
 		origins = append(origins, m.Origin)
@@ -102,6 +102,7 @@ func (k *subscriber) all() []partition.Partition {
 	return partition.All(k.partitions, origins)
 }
 
+// commit submits t. It does not call done if the location has a new core by then.
 func (k *subscriber) commit(t fabric.Transaction, done func(ok bool)) {
 	core := k.core
 	k.s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return k.s.core.Prepare(t, k.s.wall()) }, done: func(ok bool, stamp clock.Stamp) {
@@ -156,7 +157,7 @@ func (k *subscriber) poll(v *fabric.View, coll *fabric.Collection) {
 	if err := k.scheduler.Observe(v, coll, k.core); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "reading new messages: %v", err)
 	}
-	statuses := k.statuses(v, k.all()...)
+	statuses := k.statuses(v, k.allPartitions()...)
 	for i := 0; i < len(statuses) && k.stream == remindersName; i++ {
 		if err := statuses[i].ReadOverdue(v, coll, k.parkedTable(coll, statuses[i].Partition), k.s.wall()); err != nil {
 			k.s.w.fail(check.Delivery, k.s, "reading parked messages: %v", err)
@@ -167,8 +168,8 @@ func (k *subscriber) poll(v *fabric.View, coll *fabric.Collection) {
 	}
 }
 
-// owned reads a partition and reports whether consumers may work on it, as partition.Set.Owns does.
-func (k *subscriber) owned(v *fabric.View, part partition.Partition) (p storedPartition, isOwned bool) {
+// loadPartition reads a partition and reports whether consumers may work on it, as partition.Set.Owns does.
+func (k *subscriber) loadPartition(v *fabric.View, part partition.Partition) (p storedPartition, isOwned bool) {
 	status := k.statuses(v, part)[0]
 	record, err := k.subscription().Record(v, part)
 	if err != nil {
@@ -184,7 +185,7 @@ func (k *subscriber) owned(v *fabric.View, part partition.Partition) (p storedPa
 	return p, false
 }
 
-// claim commits what partition.Claims admits, and calls finished after all claims that cover the partitions.
+// claim takes ownership of the wanted partitions, joining any claims that are in flight for them. It calls finished when all these claims have ended.
 func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 	claims := &k.claims
 	if k.s.w.mutant == "concurrent-claims" {
@@ -213,7 +214,7 @@ func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 // commitClaim also checks that no other claim of this location wins one of the partitions during the commit.
 // The later term would lock out the consumers of the earlier one.
 func (k *subscriber) commitClaim(c *partition.Claim) {
-	before := maps.Clone(k.won)
+	before := maps.Clone(k.claimCounts)
 	for _, p := range c.Partitions {
 		k.core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, func() bool { return k.connected && !k.s.w.healed })
 	}
@@ -221,10 +222,10 @@ func (k *subscriber) commitClaim(c *partition.Claim) {
 	k.commit(c.Transaction(newTerm), func(ok bool) {
 		for i := 0; ok && i < len(c.Partitions); i++ {
 			key := c.Partitions[i].Key
-			if k.won[key] != before[key] {
+			if k.claimCounts[key] != before[key] {
 				k.s.w.fail(check.Delivery, k.s, "two concurrent claims have each begun a term of the partition %s", key)
 			}
-			k.won[key]++
+			k.claimCounts[key]++
 			k.s.w.count.Claimed++
 		}
 		k.claims.Finish(c)
@@ -243,7 +244,7 @@ func (w *world) lastStep(rng *random) {
 		return
 	}
 	witness := pick(rng, slices.DeleteFunc(list, func(other *site) bool { return other == s }))
-	links := func(do func(a, b *site)) {
+	forEachCutLink := func(do func(a, b *site)) {
 		for _, other := range w.sites {
 			if other != s && other != witness {
 				do(s, other)
@@ -251,7 +252,7 @@ func (w *world) lastStep(rng *random) {
 		}
 	}
 	w.lone = true
-	links(func(a, b *site) { w.net.cut(a, b, false) })
+	forEachCutLink(func(a, b *site) { w.net.cut(a, b, false) })
 	self, life, first, tries := s.self, s.life, w.lastCheckpoint(s), 0
 	var watch func()
 	watch = func() {
@@ -265,7 +266,7 @@ func (w *world) lastStep(rng *random) {
 			w.after(20_000, watch)
 			return
 		}
-		links(w.net.heal)
+		forEachCutLink(w.net.heal)
 		w.lone = false
 	}
 	watch()

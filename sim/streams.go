@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	streamName      = "events"
-	latestName      = "latest" // a stream with compaction
-	messagesKeepMs  = 20_000
-	messagesSlackMs = 10_000 // allows for clock skew, and for a watermark that advances while a location's own clock does not
+	streamName          = "events"
+	compactedStreamName = "latest" // a stream with compaction
+	messageRetentionMs  = 20_000
+	messagesSlackMs     = 10_000 // allows for clock skew, and for a watermark that advances while a location's own clock does not
 )
 
 // streamSpec is the stream of the simulation.
 func streamSpec() fabric.CollectionSpec {
-	return fabric.CollectionSpec{Name: streamName, Type: fabric.DocumentCollection, Stream: &fabric.StreamSpec{Retention: messagesKeepMs * time.Millisecond}}
+	return fabric.CollectionSpec{Name: streamName, Type: fabric.DocumentCollection, Stream: &fabric.StreamSpec{Retention: messageRetentionMs * time.Millisecond}}
 }
 
 func latestSpec() fabric.CollectionSpec {
 	spec := streamSpec()
-	spec.Name, spec.Stream.Compact = latestName, fabric.CompactAll
+	spec.Name, spec.Stream.Compact = compactedStreamName, fabric.CompactAll
 	return spec
 }
 
@@ -45,12 +45,12 @@ func (g *content) messages(producer string, number int) []fabric.MessagesWrite {
 		}
 		latest = codec.AppendMessage(latest, &m)
 	}
-	return []fabric.MessagesWrite{{Stream: streamName, Batch: batch}, {Stream: latestName, Batch: latest}}
+	return []fabric.MessagesWrite{{Stream: streamName, Batch: batch}, {Stream: compactedStreamName, Batch: latest}}
 }
 
-// checkLatest compares the state of all keys with what was published.
-func (s *site) checkLatest(v *fabric.View) {
-	c, ok := v.Collection(latestName)
+// checkCompacted compares the latest message of each key in the compacted stream with what was published.
+func (s *site) checkCompacted(v *fabric.View) {
+	c, ok := v.Collection(compactedStreamName)
 	if !ok {
 		return
 	}
@@ -66,12 +66,12 @@ func (s *site) checkLatest(v *fabric.View) {
 		s.w.fail(check.Delivery, s, "reading messages: %v", err)
 		return
 	}
-	check.LatestShown(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), shown)
+	check.CompactedContents(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), shown)
 }
 
 // checkMessages compares the streams with what was published.
 func (s *site) checkMessages(v *fabric.View) {
-	s.checkLatest(v)
+	s.checkCompacted(v)
 	c, ok := v.Collection(streamName)
 	if !ok {
 		return
@@ -92,13 +92,13 @@ func (s *site) checkMessages(v *fabric.View) {
 		s.w.fail(check.Delivery, s, "reading messages: %v", err)
 		return
 	}
-	check.MessagesShown(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), s.wall()-messagesKeepMs+messagesSlackMs, shown)
+	check.StreamContents(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), s.wall()-messageRetentionMs+messagesSlackMs, shown)
 }
 
 // tornMessages applies the mutants (injected bugs) that lose or duplicate batches on their way to the disk.
 func (s *site) tornMessages(key, data []byte) ([]byte, bool) {
-	const letter = layout.PrefixLen + 5 // the offset of the key's kind, after the collection's number; 'b' is a batch
-	if len(key) <= letter || key[layout.PrefixLen] != layout.Messages || key[letter] != 'b' {
+	const kindOffset = layout.PrefixLen + 5 // the offset of the key's kind, after the collection's number; 'b' is a batch
+	if len(key) <= kindOffset || key[layout.PrefixLen] != layout.Messages || key[kindOffset] != 'b' {
 		return data, true
 	}
 	if s.w.mutant == "lost-messages" {

@@ -42,7 +42,7 @@ func (s *site) writeStrong(n int64) {
 	}
 	t.done = func(ok bool, _ clock.Stamp) {
 		if ok {
-			access.Wrote()
+			access.Complete()
 		} else {
 			access.Refused()
 		}
@@ -65,7 +65,7 @@ func (s *site) readStrong(home clock.Origin) {
 		_ = v.Close()
 		s.whenDurable(func() {
 			s.w.count.Strong++
-			access.Found(n)
+			access.CompleteRead(n)
 		})
 	})
 }

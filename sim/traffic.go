@@ -29,30 +29,30 @@ type Load struct {
 // Traffic is the cost of replication under a Load. Extra delay is the time from an entry being durable at its origin until another
 // location applies it, minus the one-way delay between the two.
 type Traffic struct {
-	Metadata    float64 // bytes of a batch that are not bodies, for each entry
+	Metadata    float64 // bytes of replication overhead per entry: all of a batch but the bodies
 	Copies      int     // the most neighbours to which one origin sent its log
 	Busiest     float64 // entries that the busiest location sent, divided by the mean
-	Beats       float64 // bytes a second of heartbeats and progress reports that one location sent, at most
+	Beats       float64 // the most bytes per second of heartbeats and progress reports that any location sent
 	TokenRows   int     // the most entries that a session token named
 	TokenBytes  int     // the length of the longest one
 	Extra       Delays
-	ExtraLost   Delays  // at the remaining locations, from the loss on
+	ExtraLost   Delays  // extra delay at the remaining locations while those of Load.Lost are down
 	Transferred float64 // entries that lost locations received on their return, divided by those that they lacked
 	Violations  []check.Violation
 }
 
-// Delays are percentiles of extra delay.
+// Delays holds percentiles of extra delay, and its maximum in Most.
 type Delays struct{ P50, P99, Most time.Duration }
 
 // These are the waits before a Load is measured, in microseconds: for the locations to connect, and for every writer's first entry.
 const loadConnectTime, loadWarmupTime = 3_000_000, 1_000_000
 
-// loadInbox is how many bytes of received entries may wait to be applied at one location.
-const loadInbox = 8 << 20
+// loadInboxBytes is how many bytes of received entries may wait to be applied at one location.
+const loadInboxBytes = 8 << 20
 
 // Measure runs a Load until all locations agree.
 func Measure(l Load) (Traffic, error) {
-	cfg := Config{Seed: l.Seed, Locations: l.Locations, Faults: "none", inbox: loadInbox}
+	cfg := Config{Seed: l.Seed, Locations: l.Locations, Faults: "none", inbox: loadInboxBytes}
 	if err := cfg.check(); err != nil {
 		return Traffic{}, err
 	}
@@ -69,10 +69,10 @@ func Measure(l Load) (Traffic, error) {
 		m.write(s, int64(1e6/l.PerSecond))
 	}
 	w.until(w.now+loadWarmupTime, w.stop)
-	t := m.steady(l.Duration)
+	t := m.measureSteady(l.Duration)
 	lost := nearFrankfurt(w.sites, l.Lost)
 	if len(lost) > 0 {
-		t.ExtraLost = m.without(lost, l.Duration)
+		t.ExtraLost = m.measureOutage(lost, l.Duration)
 	}
 	t.Transferred = m.converge(lost)
 	t.Violations = w.report.Violations
@@ -83,22 +83,22 @@ func Measure(l Load) (Traffic, error) {
 type meter struct {
 	w       *world
 	durable map[clock.Stamp]int64 // when each entry became durable at its origin
-	counts
+	phaseCounts
 }
 
-// counts are the counters of one phase of a run, by index of the location.
-type counts struct {
+// phaseCounts are the counters of one phase of a run, by index of the location.
+type phaseCounts struct {
 	sent, received, appliedCount []int          // entries
-	beats                        []int          // bytes
+	heartbeatBytes               []int          // includes progress reports
 	children                     []map[int]bool // the neighbours to which the location sent its own log
 	metadata                     int            // bytes, of all locations together
-	extra                        []time.Duration
+	extraDelays                  []time.Duration
 	encoded                      []byte // a reused buffer
 }
 
-func (m *meter) begin() {
+func (m *meter) beginPhase() {
 	n := len(m.w.sites)
-	m.w.meter, m.counts = m, counts{sent: make([]int, n), received: make([]int, n), appliedCount: make([]int, n), beats: make([]int, n), children: make([]map[int]bool, n)}
+	m.w.meter, m.phaseCounts = m, phaseCounts{sent: make([]int, n), received: make([]int, n), appliedCount: make([]int, n), heartbeatBytes: make([]int, n), children: make([]map[int]bool, n)}
 }
 
 // write makes a location commit repeatedly, with the given mean pause.
@@ -118,10 +118,10 @@ func (m *meter) write(s *site, pause int64) {
 	})
 }
 
-// steady measures a phase without faults.
-func (m *meter) steady(d time.Duration) (t Traffic) {
+// measureSteady measures a phase without faults.
+func (m *meter) measureSteady(d time.Duration) (t Traffic) {
 	w := m.w
-	m.begin()
+	m.beginPhase()
 	w.until(w.now+d.Microseconds(), w.stop)
 	total := 0
 	for i, s := range w.sites {
@@ -129,17 +129,17 @@ func (m *meter) steady(d time.Duration) (t Traffic) {
 		t.Copies = max(t.Copies, len(m.children[i]))
 		rows := s.core.Frontier((store{s}).Progress().Vector)
 		t.TokenRows, t.TokenBytes = max(t.TokenRows, len(rows)), max(t.TokenBytes, len(sessiontoken.Token("", fabricName, rows)))
-		t.Beats = max(t.Beats, float64(m.beats[i])/d.Seconds()+wholeVectors(s))
+		t.Beats = max(t.Beats, float64(m.heartbeatBytes[i])/d.Seconds()+fullVectorRate(s))
 	}
 	t.Metadata = float64(m.metadata) / float64(total)
 	t.Busiest = float64(slices.Max(m.sent)*len(w.sites)) / float64(total)
-	t.Extra = percentiles(m.extra)
+	t.Extra = percentiles(m.extraDelays)
 	return t
 }
 
-// wholeVectors returns the bytes per second of the full vectors that a location sends to each neighbour every 10 s. It is calculated, because a
+// fullVectorRate returns the bytes per second of the full vectors that a location sends to each neighbour every 10 s. It is calculated, because a
 // short phase would miss or overweight them.
-func wholeVectors(s *site) float64 {
+func fullVectorRate(s *site) float64 {
 	neighbours := 0
 	for _, p := range s.machine.Status().Peers {
 		if p.Connected {
@@ -149,14 +149,14 @@ func wholeVectors(s *site) float64 {
 	return float64(neighbours*len(codec.AppendVector(nil, (store{s}).Progress().Vector))) / 10
 }
 
-// without stops the lost locations and measures a phase.
-func (m *meter) without(lost []*site, d time.Duration) Delays {
-	m.begin()
+// measureOutage stops the lost locations and measures a phase.
+func (m *meter) measureOutage(lost []*site, d time.Duration) Delays {
+	m.beginPhase()
 	for _, s := range lost {
 		s.stopped()
 	}
 	m.w.until(m.w.now+d.Microseconds(), m.w.stop)
-	return percentiles(m.extra)
+	return percentiles(m.extraDelays)
 }
 
 // converge stops the writes, restarts the lost locations and waits for convergence. It returns the entries that they received, divided by
@@ -165,7 +165,7 @@ func (m *meter) converge(lost []*site) float64 {
 	w := m.w
 	w.healed = true
 	w.until(w.now+healStep, w.stop)
-	m.begin()
+	m.beginPhase()
 	w.heal()
 	problem := w.unsettled()
 	for steps := 0; problem != "" && steps < healSteps; steps++ {
@@ -186,9 +186,9 @@ func (m *meter) converge(lost []*site) float64 {
 func (m *meter) message(from, to *site, msg replication.Message) {
 	switch msg := msg.(type) {
 	case replication.Beat:
-		msg.Whole = false // see wholeVectors
+		msg.Whole = false // see fullVectorRate
 		m.encoded = msg.Append(m.encoded[:0])
-		m.beats[from.index] += len(m.encoded)
+		m.heartbeatBytes[from.index] += len(m.encoded)
 	case replication.Entries:
 		b, err := codec.SplitBatch(msg.Batch)
 		if err != nil {
@@ -214,7 +214,7 @@ func (m *meter) applied(s *site, stamp clock.Stamp) {
 	m.appliedCount[s.index]++
 	if at, ok := m.durable[stamp]; ok {
 		direct := m.w.net.link(int(stamp.Origin)-1, s.index).delay
-		m.extra = append(m.extra, time.Duration(m.w.now-at-direct)*time.Microsecond)
+		m.extraDelays = append(m.extraDelays, time.Duration(m.w.now-at-direct)*time.Microsecond)
 	}
 }
 

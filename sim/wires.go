@@ -41,7 +41,7 @@ const (
 	byPlan
 )
 
-// dialled creates the links that a location asks for, and removes those that neither end wants any more.
+// dialled sets the peers that a location dials. It creates the links to them, and removes the links that are no longer wanted.
 func (n *network) dialled(s *site, names []string) {
 	for _, other := range n.w.sites {
 		if other == s {
@@ -56,11 +56,11 @@ func (n *network) dialled(s *site, names []string) {
 }
 
 // setLinkWanted sets or clears one reason for a link between two locations, and starts or ends its sessions.
-func (n *network) setLinkWanted(a, b *site, reason int, wants bool) {
+func (n *network) setLinkWanted(a, b *site, reason int, wanted bool) {
 	id := [2]int{min(a.index, b.index), max(a.index, b.index)}
 	before := n.topology.wantedBy[id]
 	after := before &^ reason
-	if wants {
+	if wanted {
 		after |= reason
 	}
 	n.topology.wantedBy[id] = after

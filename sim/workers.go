@@ -13,21 +13,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// worker consumes the messages at its location, and writes a document for each in the transaction that acknowledges it. At any time,
-// exactly the messages that are done in the stored position must have a document.
+// worker consumes the messages at its location, and writes a document for each in the transaction that acknowledges it. At any
+// time, a message must have a document if and only if the stored position marks it as acknowledged.
 type worker struct {
-	s       *site
-	rng     random
-	core    *fabric.Core // changes after a restart or a snapshot
-	round   int          // counts the restarts of the subscription, each after an installed snapshot has renumbered the messages
-	machine *subscription.Machine
-	busy    bool // a commit is in flight
-	slow    bool // it pauses for longer than the retention
+	s          *site
+	rng        random
+	core       *fabric.Core // changes after a restart or a snapshot
+	round      int          // counts the restarts of the subscription, each after an installed snapshot has renumbered the messages
+	machine    *subscription.Machine
+	committing bool // a commit is in flight
+	slow       bool // it pauses for longer than the retention
 }
 
 const (
 	resultsName = "local" // a collection that is not replicated
-	workerID    = 1       // of the only consumer
+	workerID    = 1       // the ID of a subscription's only consumer
 )
 
 // planWorkers starts a worker at each location.
@@ -42,6 +42,7 @@ func (w *world) planWorkers() {
 	}
 }
 
+// act handles the available messages, and schedules its next call.
 func (k *worker) act() {
 	pause := k.rng.between(50_000, 500_000)
 	if k.slow && k.s.w.now < k.s.w.cfg.Duration.Microseconds()-10_000_000 && k.hasPending() && k.rng.chance(50) {
@@ -49,13 +50,13 @@ func (k *worker) act() {
 		return
 	}
 	defer k.s.w.after(pause, k.act)
-	if !k.s.serves() || k.s.timing.bad || k.core == k.s.core && k.busy {
+	if !k.s.serves() || k.s.timing.bad || k.core == k.s.core && k.committing {
 		return
 	}
 	if k.core != k.s.core && !k.load() {
 		return
 	}
-	k.take()
+	k.consume()
 }
 
 // hasPending reports whether the stored position has unacknowledged messages before its end. The checker can detect
@@ -69,14 +70,14 @@ func (k *worker) hasPending() bool {
 		return false
 	}
 	defer func() { _ = v.Close() }()
-	p, _, valid := k.stored(v, coll)
+	p, _, valid := k.readPosition(v, coll)
 	return valid && len(p.Left) > 0
 }
 
-func (k *worker) name() string { return fmt.Sprint("work", k.round) }
+func (k *worker) subscriptionName() string { return fmt.Sprint("work", k.round) }
 
-func (k *worker) result(id subscription.ID) string {
-	return fmt.Sprintf("%s-%d-%d", k.name(), id.Number, id.Index)
+func (k *worker) resultKey(id subscription.ID) string {
+	return fmt.Sprintf("%s-%d-%d", k.subscriptionName(), id.Number, id.Index)
 }
 
 // view returns a view and the stream, once the location has the worker's collections.
@@ -90,14 +91,14 @@ func (k *worker) view() (v *fabric.View, coll *fabric.Collection, ok bool) {
 	return v, coll, true
 }
 
-// stored returns the stored position. It is invalid after a snapshot has renumbered the messages.
-func (k *worker) stored(v *fabric.View, coll *fabric.Collection) (p subscription.Position, at fabric.Position, valid bool) {
+// readPosition returns the stored position. It is invalid after a snapshot has renumbered the messages.
+func (k *worker) readPosition(v *fabric.View, coll *fabric.Collection) (p subscription.Position, at fabric.Position, valid bool) {
 	valid = true
 	err := v.Positions(coll, func(position fabric.Position) bool {
-		if position.Name == k.name() {
+		if position.Name == k.subscriptionName() {
 			var err error
 			if p, err = subscription.DecodePosition(position.Data); err != nil {
-				k.s.w.fail(check.Delivery, k.s, "the position of %s: %v", k.name(), err)
+				k.s.w.fail(check.Delivery, k.s, "the position of %s: %v", k.subscriptionName(), err)
 			}
 			at, valid = position, position.Passed != 0
 		}
@@ -116,12 +117,12 @@ func (k *worker) load() bool {
 		return false
 	}
 	defer func() { _ = v.Close() }()
-	p, _, valid := k.stored(v, coll)
+	p, _, valid := k.readPosition(v, coll)
 	if !valid {
 		k.round++
 		p = subscription.Position{}
 	}
-	k.core, k.busy = k.s.core, false
+	k.core, k.committing = k.s.core, false
 	k.machine = subscription.New(subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Second, Window: 50}, p)
 	if err := k.machine.Join(workerID, 20); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "joining: %v", err)
@@ -129,8 +130,8 @@ func (k *worker) load() bool {
 	return true
 }
 
-// take handles the available messages.
-func (k *worker) take() {
+// consume handles the available messages.
+func (k *worker) consume() {
 	k.checkResults(false)
 	v, coll, ok := k.view()
 	if !ok {
@@ -156,7 +157,7 @@ func (k *worker) take() {
 	}
 }
 
-// offer gives the machine the messages that it wants.
+// offer reads the messages that the subscription's state machine requests, and passes them to it.
 func (k *worker) offer(v *fabric.View, coll *fabric.Collection) {
 	requested, after, limit := k.machine.Wanted()
 	from, wanted := after.Number, map[subscription.ID]bool{}
@@ -165,7 +166,7 @@ func (k *worker) offer(v *fabric.View, coll *fabric.Collection) {
 	}
 	var list []subscription.Message
 	err := v.Batches(coll, from, func(b fabric.Batch) bool {
-		for i := range messagesOf(&b) {
+		for i := range messageCount(&b) {
 			id := subscription.ID{Number: b.Number, Index: uint32(i)}
 			if len(requested) > 0 && wanted[id] || len(requested) == 0 && after.Less(id) && len(list) < limit {
 				list = append(list, subscription.Message{ID: id})
@@ -179,7 +180,7 @@ func (k *worker) offer(v *fabric.View, coll *fabric.Collection) {
 	k.machine.Offer(list)
 }
 
-func messagesOf(b *fabric.Batch) int {
+func messageCount(b *fabric.Batch) int {
 	r := codec.ReadMessages(b.Data)
 	return r.Messages
 }
@@ -187,20 +188,20 @@ func messagesOf(b *fabric.Batch) int {
 // commit stores the results of messages and the position in one transaction.
 func (k *worker) commit(done []subscription.ID) {
 	position, change := k.machine.Position()
-	needed := position.Upto.Number
+	oldestNeeded := position.Upto.Number
 	if len(position.Left) > 0 {
-		needed = min(needed, position.Left[0].ID.Number)
+		oldestNeeded = min(oldestNeeded, position.Left[0].ID.Number)
 	}
 	if k.s.w.mutant == "forgotten-readers" {
-		needed = math.MaxUint64
+		oldestNeeded = math.MaxUint64
 	}
-	stored := []fabric.PositionWrite{{Stream: streamName, Name: k.name(), Passed: needed, Data: position.Append(nil)}}
+	stored := []fabric.PositionWrite{{Stream: streamName, Name: k.subscriptionName(), Passed: oldestNeeded, Data: position.Append(nil)}}
 	writes := []fabric.Write{fabric.NewWrite(fabric.Upsert, resultsName, "busy", value.Object(value.Member{Name: "at", Value: value.Int(k.s.w.now)}))}
 	for _, id := range done {
-		writes = append(writes, fabric.NewWrite(fabric.Insert, resultsName, k.result(id), value.Object()))
+		writes = append(writes, fabric.NewWrite(fabric.Insert, resultsName, k.resultKey(id), value.Object()))
 	}
 	core := k.core
-	k.busy = true
+	k.committing = true
 	tx := fabric.Transaction{Writes: writes, Positions: stored}
 	switch {
 	case k.s.w.mutant == "early-position":
@@ -212,7 +213,7 @@ func (k *worker) commit(done []subscription.ID) {
 		if core != k.core || core != k.s.core {
 			return
 		}
-		k.busy = false
+		k.committing = false
 		for _, id := range done {
 			k.machine.FinishAck(id, ok)
 		}
@@ -223,21 +224,21 @@ func (k *worker) commit(done []subscription.ID) {
 	}})
 }
 
-// checkResults compares the results with the stored position. In the end every message has to be done.
-func (k *worker) checkResults(end bool) {
+// checkResults compares the results with the stored position. If final is set, every message must be acknowledged.
+func (k *worker) checkResults(final bool) {
 	v, coll, ok := k.view()
 	if !ok {
 		return
 	}
 	defer func() { _ = v.Close() }()
 	k.s.w.report.Now = k.s.w.now
-	p, at, valid := k.stored(v, coll)
+	p, at, valid := k.readPosition(v, coll)
 	if !valid {
 		return // the subscription is about to restart
 	}
-	left := map[subscription.ID]bool{}
+	unacked := map[subscription.ID]bool{}
 	for _, l := range p.Left {
-		left[l.ID] = true
+		unacked[l.ID] = true
 	}
 	first, _, err := v.Bounds(coll)
 	if len(p.Left) > 0 && p.Left[0].ID.Number < first && at.Skipped == 0 && k.s.w.count.Truncates == 0 {
@@ -245,11 +246,11 @@ func (k *worker) checkResults(end bool) {
 	}
 	if err == nil {
 		err = v.Batches(coll, 0, func(b fabric.Batch) bool {
-			for i := range messagesOf(&b) {
+			for i := range messageCount(&b) {
 				id := subscription.ID{Number: b.Number, Index: uint32(i)}
-				done := !p.Upto.Less(id) && !left[id]
-				if _, hasResult, _ := v.Get(resultsName, k.result(id)); hasResult != done || end && !done {
-					k.s.w.fail(check.Delivery, k.s, "%v of %s: done %v, with a result %v", id, k.name(), done, hasResult)
+				done := !p.Upto.Less(id) && !unacked[id]
+				if _, hasResult, _ := v.Get(resultsName, k.resultKey(id)); hasResult != done || final && !done {
+					k.s.w.fail(check.Delivery, k.s, "%v of %s: done %v, with a result %v", id, k.subscriptionName(), done, hasResult)
 					return false
 				}
 			}

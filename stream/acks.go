@@ -72,7 +72,8 @@ func (a Acks) Len() (n int) {
 	return n
 }
 
-// Commit calls commit with the positions that follow the messages. The messages are acknowledged only if commit succeeds.
+// Commit calls commit with the writes that advance the subscriptions' positions past the messages. The messages are
+// acknowledged only if commit succeeds.
 func (a Acks) Commit(ctx context.Context, commit func([]fabric.PositionWrite) error) (err error) {
 	var finish []func(committed bool)
 	defer func() {

@@ -64,9 +64,9 @@ type Cursor struct {
 	Log
 	Subscription string
 	Record
-	passed uint64      // batches before this number are acknowledged, and counted in Done
-	parked ParkedTable // set by Load
-	moved  bool        // Seek has left parked messages behind, which the next transaction drops
+	firstUnacked uint64      // batches before this number are acknowledged, and counted in Done
+	parked       ParkedTable // set by Load
+	dropParked   bool        // set by Seek: the next transaction drops the parked messages
 }
 
 // Cursor returns the cursor of a subscription, which may not exist. Load reads its record.
@@ -93,7 +93,7 @@ func (c *Cursor) Load() (found bool, err error) {
 		if c.Record, visitErr = DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
-		if c.passed = p.Passed; p.Passed == 0 { // a snapshot has renumbered the batches
+		if c.firstUnacked = p.Passed; p.Passed == 0 { // a snapshot has renumbered the batches
 			visitErr = c.renumber(v, coll)
 		}
 		return false
@@ -124,11 +124,11 @@ func (c *Cursor) renumber(v *fabric.View, coll *fabric.Collection) error {
 		next = b.Number
 		return false
 	})
-	c.passed, c.Position = next, subscription.Position{Upto: subscription.Before(next)}
+	c.firstUnacked, c.Position = next, subscription.Position{Upto: subscription.Before(next)}
 	return err
 }
 
-// Seek moves the cursor in memory to a place that the function Seek accepts. Transaction stores it.
+// Seek moves the cursor in memory; see the function Seek for the values of from. Transaction stores the new position.
 func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) error {
 	after, err := Seek(v, coll, from)
 	if err != nil {
@@ -138,8 +138,8 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 	if err != nil {
 		return err
 	}
-	c.moved = bytes > 0
-	c.Done, c.Position, c.passed = nil, subscription.Position{Upto: after}, after.Number
+	c.dropParked = bytes > 0
+	c.Done, c.Position, c.firstUnacked = nil, subscription.Position{Upto: after}, after.Number
 	if after.Index == math.MaxUint32 && from == FromLatest {
 		c.Done = c.Fabric.Seen()
 	}
@@ -177,7 +177,7 @@ func (c *Cursor) CommitWrites(commit *parking.Commit) (writes []fabric.PositionW
 		return nil, nil, err
 	}
 	t.Positions[0].Cells = c.parked.Writes(commit)
-	return t.Positions, func() { c.Done, c.Position, c.passed = next.Done, next.Position, next.passed }, nil
+	return t.Positions, func() { c.Done, c.Position, c.firstUnacked = next.Done, next.Position, next.firstUnacked }, nil
 }
 
 // Transaction returns the transaction that stores the record.
@@ -188,8 +188,8 @@ func (c *Cursor) Transaction() (t fabric.Transaction, err error) {
 	}
 	defer closeView(v)
 	needed, err := firstNeeded(v, coll, &c.Position)
-	if err == nil && !coll.Local && c.passed < needed {
-		err = v.Batches(coll, c.passed, func(b fabric.Batch) bool {
+	if err == nil && !coll.Local && c.firstUnacked < needed {
+		err = v.Batches(coll, c.firstUnacked, func(b fabric.Batch) bool {
 			if b.Number >= needed {
 				return false
 			}
@@ -197,11 +197,11 @@ func (c *Cursor) Transaction() (t fabric.Transaction, err error) {
 			return true
 		})
 	}
-	c.passed = max(c.passed, needed)
+	c.firstUnacked = max(c.firstUnacked, needed)
 	data, encodeErr := c.encode()
 	t.Positions = []fabric.PositionWrite{{Stream: c.Name, StreamID: coll.ID(), Name: c.Subscription, Passed: needed, Data: data}}
-	if c.moved {
-		c.moved, t.Positions[0].Cells = false, []fabric.CellsWrite{{Table: fabric.PositionTable(coll, c.Subscription), Drop: true}}
+	if c.dropParked {
+		c.dropParked, t.Positions[0].Cells = false, []fabric.CellsWrite{{Table: fabric.PositionTable(coll, c.Subscription), Drop: true}}
 	}
 	return t, errors.Join(err, encodeErr)
 }

@@ -57,7 +57,7 @@ func LeaseExpired(lease, id string) *errcode.Error {
 	return errcode.Fail(errcode.MessageNotHeld, "the lease %s is over: the message %s is delivered again", errcode.Quote(lease), errcode.Quote(id))
 }
 
-// AtIndex returns err as the error of one item of a request.
+// AtIndex attaches the index of a request's item to err.
 func AtIndex(i int, err error) error {
 	e := errcode.From(err)
 	e.Index = i

@@ -41,7 +41,7 @@ type LeasedMessage struct {
 // Holder identifies a consumer that holds leased messages. The consumer may have left.
 type Holder struct {
 	Subscriptions *delivery.Subscriptions
-	Key           string // of the subscription or partition
+	Key           string // name of the subscription or partition in Subscriptions
 	Number        uint64 // the consumer's number; 0 matches no consumer
 }
 
@@ -103,7 +103,7 @@ func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions
 	waitCtx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
 	holder := Holder{subscriptions, key, k.Number()}
-	for bytes := 0; len(out.Messages) < r.Max && bytes < r.MaxBytes && (k.More(ctx) || len(out.Messages) == 0 && r.Wait > 0); {
+	for bytes := 0; len(out.Messages) < r.Max && bytes < r.MaxBytes && (k.HasNext(ctx) || len(out.Messages) == 0 && r.Wait > 0); {
 		d, err := k.Next(waitCtx)
 		if errors.Is(err, context.DeadlineExceeded) {
 			break
@@ -212,11 +212,11 @@ func (c *Cursor) checkAcknowledged(lease string, list []Acknowledgement) error {
 			return err
 		}
 		ref, _ := ParseRef(list[i].ID)
-		parked, err := parking.CopyIn(c.parked, ref)
+		parked, err := parking.ReadCopy(c.parked, ref)
 		if err != nil {
 			return Translate(err)
 		}
-		pending := parked != nil || slices.ContainsFunc(c.Position.Left, func(l subscription.Left) bool { return l.ID == id })
+		pending := parked != nil || slices.ContainsFunc(c.Position.Left, func(l subscription.Unacked) bool { return l.ID == id })
 		if list[i].Failed || pending || c.Position.Upto.Less(id) {
 			return AtIndex(i, LeaseExpired(lease, list[i].ID))
 		}

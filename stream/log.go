@@ -63,13 +63,13 @@ func OpenLog(f *fabric.Fabric, name string) (Log, error) {
 	return NewLog(f, name, coll.ID()), nil
 }
 
-// Replaced reports whether a snapshot was installed since the handle was made.
-func (l Log) Replaced() bool { return l.Core != l.Fabric.Core() }
+// IsStale reports whether a snapshot was installed since the handle was made.
+func (l Log) IsStale() bool { return l.Core != l.Fabric.Core() }
 
 // Open returns a view of the stream, which the caller closes. It fails with delivery.ErrStalePosition after a snapshot, and with delivery.ErrGone
 // after the stream was dropped.
 func (l Log) Open() (*fabric.View, *fabric.Collection, error) {
-	if l.Replaced() {
+	if l.IsStale() {
 		return nil, nil, delivery.ErrStalePosition
 	}
 	v := l.Fabric.View()
@@ -116,10 +116,10 @@ func (l Log) Changed() <-chan struct{} {
 func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit func(uint64, []delivery.Message) bool) error {
 	var decodeErr error
 	var fragments []delivery.Message
-	more, divided := true, uint64(0) // the number of the batch whose fragments are collected
+	more, splitBatch := true, uint64(0) // the number of the batch whose fragments are collected
 	err := v.Batches(coll, from, func(b fabric.Batch) bool {
-		if divided != 0 && divided != b.Number {
-			more, fragments, divided = visit(divided, fragments), nil, 0
+		if splitBatch != 0 && splitBatch != b.Number {
+			more, fragments, splitBatch = visit(splitBatch, fragments), nil, 0
 		}
 		if !more || b.Number >= end {
 			return false
@@ -129,14 +129,14 @@ func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit 
 			return false
 		}
 		if b.Divided() {
-			fragments, divided = append(fragments, messages...), b.Number
+			fragments, splitBatch = append(fragments, messages...), b.Number
 			return true
 		}
 		more = visit(b.Number, messages)
 		return more
 	})
-	if err = errors.Join(decodeErr, err); err == nil && divided != 0 {
-		visit(divided, fragments)
+	if err = errors.Join(decodeErr, err); err == nil && splitBatch != 0 {
+		visit(splitBatch, fragments)
 	}
 	return err
 }

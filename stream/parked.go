@@ -22,15 +22,15 @@ func (t ParkedTable) ReadParked(read func(*parking.View) error) error {
 		return err
 	}
 	defer closeView(v)
-	view, err := t.In(v, coll)
+	view, err := t.OpenForWrite(v, coll)
 	if err != nil {
 		return err
 	}
 	return read(view)
 }
 
-// In returns the table as a view shows it. Of the Log it needs only the Core.
-func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
+// OpenForWrite returns the table as of view v, and sets whether it accepts more messages. It uses only the Core of t.Log.
+func (t ParkedTable) OpenForWrite(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	view, err := t.open(v, coll)
 	if tables := t.Log.Core.Streams().Tables(); err == nil {
 		view.Accepts = tables.MayGrow(view.Table.Bytes()) && (!t.Replicated || tables.Replicates())
@@ -38,7 +38,7 @@ func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View,
 	return view, err
 }
 
-// open is In for readers. It leaves Accepts unset, because computing that can measure the tenant's storage again.
+// open is OpenForWrite for readers. It leaves Accepts unset, because computing that can measure the tenant's storage again.
 func (t ParkedTable) open(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	streams := t.Log.Core.Streams()
 	table, err := streams.Tables().Open(v, t.ID)
@@ -48,7 +48,7 @@ func (t ParkedTable) open(v *fabric.View, coll *fabric.Collection) (*parking.Vie
 	view := &parking.View{Table: table}
 	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return v.BatchOf(coll, stamp) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
-		view.KeepMs = 2 * coll.Stream.Kept().Milliseconds()
+		view.KeepMs = 2 * coll.Stream.EffectiveRetention().Milliseconds()
 	}
 	view.Truncated, err = streams.Truncated(v, coll)
 	return view, err
@@ -91,8 +91,8 @@ func ParseRef(messageID string) (parking.Ref, error) {
 	return parking.Ref{Stamp: stamp, Index: index}, err
 }
 
-// LocateFor is Locate for a message that a consumer has received. A recalled message has another ID than in the stream, which may no
-// longer have it. k may be nil.
+// LocateFor is Locate for a message that consumer k has received; k may be nil. A message that was recalled from parking has a
+// new ID, and may no longer be in the stream.
 func (l Log) LocateFor(k *delivery.Consumer, messageID string) (subscription.ID, error) {
 	if ref, err := ParseRef(messageID); err == nil && k != nil {
 		if id, recalled := k.Recalled(ref); recalled {

@@ -23,8 +23,8 @@ const (
 	readAheadMessages = 1000
 )
 
-// NewReader returns a reader that begins at a place that Seek accepts. start names the same place by the id of a message, so that a later
-// reader misses nothing that arrives in between.
+// NewReader returns a reader that begins at from; see Seek for its values. start is the same position as a message id or
+// FromEarliest, so that a later reader misses nothing that arrives in between.
 func NewReader(l Log, v *fabric.View, coll *fabric.Collection, from string) (r *Reader, start string, err error) {
 	after, err := Seek(v, coll, from)
 	if err != nil {

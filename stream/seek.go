@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// The named places in a stream.
+// Named start positions in a stream.
 const (
 	FromEarliest = "earliest"
 	FromLatest   = "latest"
@@ -23,8 +23,8 @@ const (
 // maxLatest is the largest N of latest-N.
 const maxLatest = 100_000
 
-// Seek returns the offset of the last message before a place. The place is FromEarliest (or empty), FromLatest, latest-N for the last N
-// messages, a time of arrival at this location, or the id of a message, which names the place after that message.
+// Seek returns the offset of the last message before a start position. from is FromEarliest (or empty), FromLatest, latest-N
+// for the last N messages, a time of arrival at this location, or a message id, to start after that message.
 func Seek(v *fabric.View, coll *fabric.Collection, from string) (subscription.ID, error) {
 	after, err := seek(v, coll, from)
 	if err != nil {

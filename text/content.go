@@ -143,8 +143,8 @@ func firstRunes(s string, length int) string {
 	return s
 }
 
-// spaceless reports whether a character belongs to a script that puts no spaces between words.
-func spaceless(r rune) bool {
+// isSpaceless reports whether a character belongs to a script that puts no spaces between words.
+func isSpaceless(r rune) bool {
 	const firstThai = 0x0E00
 	if r < firstThai {
 		return false
@@ -157,7 +157,7 @@ func spaceless(r rune) bool {
 // longVowel lengthens a vowel in both Japanese syllabaries, and belongs to neither.
 const longVowel = 'ー'
 
-// eachPart calls word for each word of a text as written, and run for each folded run of a script without spaces.
+// eachPart calls word for each word of a text as written, and run for each case-folded stretch of a script without spaces.
 func eachPart(s string, word, run func(part string)) {
 	if ascii(s) {
 		eachASCII(s, word)
@@ -165,14 +165,14 @@ func eachPart(s string, word, run func(part string)) {
 	}
 	s = width.Fold.String(s) // before splitting, because the word rules do not treat wide digits as digits
 	for {
-		start := strings.IndexFunc(s, spaceless)
+		start := strings.IndexFunc(s, isSpaceless)
 		if start < 0 {
 			eachWord(s, word)
 			return
 		}
 		eachWord(s[:start], word)
 		s = s[start:]
-		end := strings.IndexFunc(s, func(r rune) bool { return !spaceless(r) && !unicode.In(r, unicode.M, unicode.Cf) })
+		end := strings.IndexFunc(s, func(r rune) bool { return !isSpaceless(r) && !unicode.In(r, unicode.M, unicode.Cf) })
 		if end < 0 {
 			end = len(s)
 		}

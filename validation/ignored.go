@@ -13,8 +13,8 @@ import (
 
 // Ignored describes a constraint of the rule that has no effect, or returns nil.
 //
-// With a custom vocabulary, the library checks only parts of a rule against the meta-schema, and skips the keywords that it cannot read.
-// Compile must keep accepting such rules in the same draft, because they are stored.
+// With a custom vocabulary, the jsonschema library checks only parts of a rule against the meta-schema, and skips the keywords
+// that it cannot read. Compile must keep accepting such rules in the same draft, because they are stored.
 func (r *Rule) Ignored() error { return r.ignored }
 
 // firstDraft has the draft that introduced each constraint which draft 4 lacks.
@@ -25,20 +25,20 @@ var firstDraft = map[string]int{
 }
 
 // findIgnored describes the first constraint of a subschema that has no effect. fallback says that the author did not choose the draft.
-func findIgnored(part *jsonschema.Schema, keywords map[string]any, fallback bool) error {
-	_, place, _ := strings.Cut(part.Location, "#")
+func findIgnored(subschema *jsonschema.Schema, keywords map[string]any, fallback bool) error {
+	_, pointer, _ := strings.Cut(subschema.Location, "#")
 	for _, name := range slices.Sorted(maps.Keys(keywords)) {
 		switch v := keywords[name]; {
-		case part.DraftVersion < firstDraft[name]:
+		case subschema.DraftVersion < firstDraft[name]:
 			if fallback {
 				return fmt.Errorf("at %s/%s: the constraint would be ignored, because the rule is read as draft %d; set $schema to %q",
-					place, name, part.DraftVersion, jsonschema.Draft2020)
+					pointer, name, subschema.DraftVersion, jsonschema.Draft2020)
 			}
 		case isUnset(name, v):
-		case part.Ref != nil && part.DraftVersion < 2019: // these drafts define that the siblings of $ref have no effect
+		case subschema.Ref != nil && subschema.DraftVersion < 2019: // these drafts define that the siblings of $ref have no effect
 		default:
-			if ok, want := hasEffect(part, name, v); !ok {
-				return fmt.Errorf("at %s/%s: the constraint would be ignored; want %s", place, name, want)
+			if ok, want := hasEffect(subschema, name, v); !ok {
+				return fmt.Errorf("at %s/%s: the constraint would be ignored; want %s", pointer, name, want)
 			}
 		}
 	}
@@ -62,22 +62,22 @@ func isUnset(keyword string, v any) bool {
 	return false
 }
 
-// hasEffect reports whether the library applies all of a keyword's value, and which values it applies. Annotations always pass.
-func hasEffect(part *jsonschema.Schema, keyword string, v any) (ok bool, want string) {
+// hasEffect reports whether the library applies all of a keyword's value. want describes the values that it supports. Annotations always pass.
+func hasEffect(subschema *jsonschema.Schema, keyword string, v any) (ok bool, want string) {
 	switch keyword {
 	case "type":
 		return isTypeName(v) || isArrayOf(v, isTypeName), `"array", "boolean", "integer", "null", "number", "object", "string", or an array of these`
 	case "minimum", "maximum":
-		return fraction(v) != nil, "a number"
+		return toRational(v) != nil, "a number"
 	case "exclusiveMinimum": // the library also applies draft 4's boolean in later drafts
-		return fraction(v) != nil || part.ExclusiveMinimum != nil, "a number"
+		return toRational(v) != nil || subschema.ExclusiveMinimum != nil, "a number"
 	case "exclusiveMaximum":
-		return fraction(v) != nil || part.ExclusiveMaximum != nil, "a number"
+		return toRational(v) != nil || subschema.ExclusiveMaximum != nil, "a number"
 	case "multipleOf":
-		n := fraction(v)
+		n := toRational(v)
 		return n != nil && n.Sign() != 0, "a number above 0"
 	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains", "maxContains":
-		n := fraction(v)
+		n := toRational(v)
 		return n != nil && n.IsInt(), "an integer"
 	case "uniqueItems":
 		return is[bool](v), "a boolean"
@@ -86,17 +86,17 @@ func hasEffect(part *jsonschema.Schema, keyword string, v any) (ok bool, want st
 	case "enum":
 		return is[[]any](v), "an array"
 	case "required":
-		return isNames(v), "an array of property names, in the schema of the object that has them"
+		return isStringArray(v), "an array of property names, in the schema of the object that has them"
 	case "dependentRequired":
-		return isObjectOf(v, isNames), "an object with arrays of property names"
+		return isObjectOf(v, isStringArray), "an object with arrays of property names"
 	case "dependencies":
-		return isObjectOf(v, func(v any) bool { return isNames(v) || isSchema(v) }), "an object with schemas or arrays of property names"
+		return isObjectOf(v, func(v any) bool { return isStringArray(v) || isSchema(v) }), "an object with schemas or arrays of property names"
 	case "properties", "patternProperties", "dependentSchemas":
 		return isObjectOf(v, isSchema), "an object with a schema for each member"
 	case "allOf", "anyOf", "oneOf", "prefixItems":
 		return isArrayOf(v, isSchema), "an array of schemas"
 	case "items":
-		return isSchema(v) || part.DraftVersion < 2020 && isArrayOf(v, isSchema), "a schema; an array of schemas belongs under prefixItems, unless $schema names an older draft"
+		return isSchema(v) || subschema.DraftVersion < 2020 && isArrayOf(v, isSchema), "a schema; an array of schemas belongs under prefixItems, unless $schema names an older draft"
 	case "not", "if", "then", "else", "contains", "propertyNames", "additionalProperties", "additionalItems", "unevaluatedProperties", "unevaluatedItems":
 		return isSchema(v), "a schema: an object or a boolean"
 	}
@@ -110,7 +110,7 @@ func is[T any](v any) bool {
 
 func isSchema(v any) bool { return is[bool](v) || is[map[string]any](v) || isUnset("", v) }
 
-func isNames(v any) bool { return isArrayOf(v, is[string]) }
+func isStringArray(v any) bool { return isArrayOf(v, is[string]) }
 
 func isTypeName(v any) bool {
 	name, _ := v.(string)
@@ -127,8 +127,8 @@ func isObjectOf(v any, valid func(any) bool) bool {
 	return ok && isArrayOf(slices.Collect(maps.Values(members)), valid)
 }
 
-// fraction returns a number as the library reads it, and nil for other values.
-func fraction(v any) *big.Rat {
+// toRational returns a number as the library reads it, and nil for other values.
+func toRational(v any) *big.Rat {
 	if !is[json.Number](v) && !is[float64](v) {
 		return nil
 	}

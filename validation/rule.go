@@ -14,19 +14,19 @@ import (
 
 // Rule is a compiled JSON Schema. It belongs to one goroutine at a time, since it counts its steps.
 type Rule struct {
-	schema       *jsonschema.Schema
-	subschemas   int
-	steps        int   // remaining for the current check
-	fallback     bool  // the rule names no draft, and is not valid in the newest one
-	ignored      error // see Ignored
-	largeClasses bool  // see HasLargeClasses
+	schema         *jsonschema.Schema
+	subschemas     int
+	remainingSteps int   // budget of the current check
+	fallback       bool  // the rule names no draft, and is not valid in the newest one
+	ignored        error // see Ignored
+	largeClasses   bool  // see HasLargeClasses
 }
 
 // These constants limit the steps of a check. A step is one subschema applied, or one member or element that it inspects. A
 // rule that refers to itself several times can need exponentially many.
 const (
 	baseSteps     = 100_000
-	stepsPerValue = 20 // of the document
+	stepsPerValue = 20 // for each value in the document
 	// Each subschema may also be applied once to each value, as the variants of a oneOf are, up to a total.
 	stepsPerApplication = 2
 	maxApplicationSteps = 5_000_000
@@ -35,11 +35,11 @@ const (
 // ErrUndecided marks a check that ended before it knew whether the document is valid.
 var ErrUndecided = errors.New("the document cannot be checked")
 
-var errSteps = fmt.Errorf("%w: checking takes too many steps; give the rule fewer alternatives and references, or make the document smaller", ErrUndecided)
+var errTooManySteps = fmt.Errorf("%w: checking takes too many steps; give the rule fewer alternatives and references, or make the document smaller", ErrUndecided)
 
 // Compile prepares a JSON Schema.
 func Compile(rule value.Value) (*Rule, error) {
-	// The limit of older versions comes first, because a refused pattern can decide the draft of a stored rule.
+	// Try the regexp limit of older versions first: a rejected pattern can decide which draft a stored rule is read as.
 	if compiled, err := compileAnyDraft(rule, false); err == nil {
 		return compiled, nil
 	}
@@ -63,7 +63,7 @@ func compileAnyDraft(rule value.Value, largeClasses bool) (*Rule, error) {
 			return compiled, nil
 		}
 		if first == nil {
-			first = fmt.Errorf("rule is not a valid JSON Schema: %s", explain(err))
+			first = fmt.Errorf("rule is not a valid JSON Schema: %s", firstReason(err))
 		}
 	}
 	return nil, first
@@ -95,16 +95,16 @@ func compile(doc any, draft *jsonschema.Draft, largeClasses bool) (*Rule, error)
 
 // adapt adjusts a subschema that the library has just compiled.
 func (r *Rule) adapt(c *jsonschema.CompilerContext, keywords map[string]any) (jsonschema.SchemaExt, error) {
-	part := c.Enqueue(nil)
+	subschema := c.Enqueue(nil)
 	if r.ignored == nil {
-		r.ignored = findIgnored(part, keywords, r.fallback)
+		r.ignored = findIgnored(subschema, keywords, r.fallback)
 	}
-	if part.MultipleOf != nil && part.MultipleOf.Sign() == 0 {
-		part.MultipleOf = nil // the library would divide by it
+	if subschema.MultipleOf != nil && subschema.MultipleOf.Sign() == 0 {
+		subschema.MultipleOf = nil // the library would divide by it
 	}
-	r.countSteps(part)
-	if part.UniqueItems {
-		part.UniqueItems = false
+	r.countSteps(subschema)
+	if subschema.UniqueItems {
+		subschema.UniqueItems = false
 		return uniqueItems{r}, nil
 	}
 	return nil, nil
@@ -112,12 +112,12 @@ func (r *Rule) adapt(c *jsonschema.CompilerContext, keywords map[string]any) (js
 
 // countSteps makes a subschema count steps when it is applied. It hooks into the format check, which the library
 // calls before it recurses.
-func (r *Rule) countSteps(part *jsonschema.Schema) {
+func (r *Rule) countSteps(subschema *jsonschema.Schema) {
 	r.subschemas++
-	inner := part.Format
+	inner := subschema.Format
 	outer := jsonschema.Format{Validate: func(v any) error {
-		if r.spend(v); r.steps < 0 {
-			return errSteps // the remaining subschemas fail in the same way
+		if r.chargeSteps(v); r.remainingSteps < 0 {
+			return errTooManySteps // the remaining subschemas fail in the same way
 		}
 		if inner == nil {
 			return nil
@@ -127,18 +127,18 @@ func (r *Rule) countSteps(part *jsonschema.Schema) {
 	if inner != nil {
 		outer.Name = inner.Name
 	}
-	part.Format = &outer
+	subschema.Format = &outer
 }
 
-func (r *Rule) spend(v any) {
-	r.steps--
+func (r *Rule) chargeSteps(v any) {
+	r.remainingSteps--
 	switch v := v.(type) {
 	case map[string]any:
-		r.steps -= len(v)
+		r.remainingSteps -= len(v)
 	case []any:
-		r.steps -= len(v)
+		r.remainingSteps -= len(v)
 	case string:
-		r.steps -= len(v) / 64
+		r.remainingSteps -= len(v) / 64
 	}
 }
 
@@ -164,13 +164,13 @@ func (r *Rule) Check(doc value.Value) (err error) {
 	}
 	size := 0
 	text := toLibraryValue(doc, &size)
-	r.steps = baseSteps + stepsPerValue*size + min(stepsPerApplication*r.subschemas*size, maxApplicationSteps)
+	r.remainingSteps = baseSteps + stepsPerValue*size + min(stepsPerApplication*r.subschemas*size, maxApplicationSteps)
 	err = r.schema.Validate(text)
-	if r.steps < 0 {
-		return errSteps
+	if r.remainingSteps < 0 {
+		return errTooManySteps
 	}
 	if err != nil {
-		return errors.New(explain(err))
+		return errors.New(firstReason(err))
 	}
 	return nil
 }
@@ -178,8 +178,8 @@ func (r *Rule) Check(doc value.Value) (err error) {
 // maxReasonBytes bounds a reason, which may quote parts of the document.
 const maxReasonBytes = 300
 
-// explain returns the first reason that an error of the library has.
-func explain(err error) string {
+// firstReason returns the first reason that an error of the library has.
+func firstReason(err error) string {
 	text := err.Error()
 	var invalid *jsonschema.ValidationError
 	var schemaErr *jsonschema.SchemaValidationError

@@ -12,17 +12,18 @@ import (
 // hashesPerStep is the number of hashed values that count as one step.
 const hashesPerStep = 8
 
-// uniqueItems replaces the library's keyword. Its hash omits signs and the ends of arrays, so it can compare all pairs of items.
+// uniqueItems replaces the library's implementation of that keyword, whose hash ignores signs and array boundaries, so that it
+// may compare all pairs of items.
 type uniqueItems struct{ rule *Rule }
 
 // Validate implements jsonschema.SchemaExt.
 func (u uniqueItems) Validate(c *jsonschema.ValidatorContext, v any) {
 	items, _ := v.([]any)
-	if len(items) < 2 || u.rule.steps < 0 {
+	if len(items) < 2 || u.rule.remainingSteps < 0 {
 		return
 	}
 	h := hasher{seed: maphash.MakeSeed()}
-	defer func() { u.rule.steps -= h.values / hashesPerStep }()
+	defer func() { u.rule.remainingSteps -= h.values / hashesPerStep }()
 	seen := make(map[uint64][]int, len(items))
 	for i, item := range items {
 		sum := h.hash(item)
@@ -49,8 +50,8 @@ func (h *hasher) hash(v any) (sum uint64) {
 		return h.combine('"', maphash.String(h.seed, v))
 	case json.Number, float64:
 		if digits, ok := v.(json.Number); ok && digits != "-0" && !strings.ContainsAny(string(digits), ".eE") {
-			sum = maphash.String(h.seed, string(digits)) // an integer is written as its fraction is
-		} else if n := fraction(v); n != nil {
+			sum = maphash.String(h.seed, string(digits)) // an integer's digits equal its RatString
+		} else if n := toRational(v); n != nil {
 			sum = maphash.String(h.seed, n.RatString())
 		}
 		return h.combine('0', sum)

@@ -42,10 +42,10 @@ const (
 type Definition struct {
 	Rule    value.Value
 	Level   Level
-	Message string // of the error when a document violates the rule; may be empty
+	Message string // error text for a document that violates the rule; may be empty
 }
 
-// Parse reads a definition and checks that its rule can be applied. null and {} give nil: there is none.
+// Parse reads a definition and checks that its rule compiles. It returns nil for null and {}, which mean no schema.
 func Parse(v value.Value) (*Definition, error) {
 	if v.IsNull() || v.Kind() == value.KindObject && v.Len() == 0 {
 		return nil, nil
@@ -90,7 +90,7 @@ func Parse(v value.Value) (*Definition, error) {
 	return d, err
 }
 
-// depth counts levels, as far as one beyond the limit.
+// depth returns the nesting depth of v. It may stop early once that exceeds MaxDepth.
 func depth(v value.Value) int {
 	deepest := 0
 	items := v.Items()

@@ -40,7 +40,7 @@ func (v Value) Whole() (Integer, bool) {
 	}
 	f := v.Float64()
 	if mayBeRounded(f) {
-		if n, ok := plainWhole(v.text); ok {
+		if n, ok := parseInteger(v.text); ok {
 			return n, true
 		}
 	}
@@ -53,8 +53,8 @@ func (v Value) Whole() (Integer, bool) {
 // wholeOf converts a whole float64 that is in the range of Integer.
 func wholeOf(f float64) Integer { return Integer{uint64(math.Abs(f)), f < 0} }
 
-// plainWhole reads an Integer that is written with digits alone.
-func plainWhole(text string) (Integer, bool) {
+// parseInteger reads an Integer that is written with digits alone.
+func parseInteger(text string) (Integer, bool) {
 	negative := text[0] == '-'
 	if negative {
 		text = text[1:]
@@ -66,7 +66,7 @@ func plainWhole(text string) (Integer, bool) {
 // roundingOffset returns the exact number in text minus f, the float64 that it rounds to. It is 0 unless the number is
 // an Integer. mayBeRounded(f) must hold.
 func roundingOffset(text string, f float64) int {
-	n, ok := plainWhole(text)
+	n, ok := parseInteger(text)
 	if !ok {
 		return 0
 	}

@@ -11,7 +11,7 @@ import (
 
 // Documents implements rows.Reader.
 func (s *snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, error) {
-	if err := s.readable(c); err != nil {
+	if err := s.checkRead(c); err != nil {
 		return nil, err
 	}
 	p := s.rightsTo(c.Name)
@@ -22,22 +22,22 @@ func (s *snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 	if err != nil || s.All(c) {
 		return inner, err
 	}
-	return &documents{Cursor: inner, s: s, p: p}, nil
+	return &documentCursor{Cursor: inner, snapshot: s, rights: p}, nil
 }
 
-// documents iterates over the visible documents.
-type documents struct {
+// documentCursor iterates over the visible documents.
+type documentCursor struct {
 	rows.Cursor
-	s   *snapshot
-	p   *policy.Collection
-	row rows.Row
+	snapshot *snapshot
+	rights   *policy.Collection
+	row      rows.Row
 }
 
 // Next implements rows.Cursor.
-func (d *documents) Next() bool {
+func (d *documentCursor) Next() bool {
 	for d.Cursor.Next() {
-		var seen bool
-		if d.row, seen = d.s.show(d.p, d.Cursor.Row()); seen {
+		var visible bool
+		if d.row, visible = d.snapshot.filterRow(d.rights, d.Cursor.Row()); visible {
 			return true
 		}
 	}
@@ -45,7 +45,7 @@ func (d *documents) Next() bool {
 }
 
 // Row implements rows.Cursor.
-func (d *documents) Row() *rows.Row { return &d.row }
+func (d *documentCursor) Row() *rows.Row { return &d.row }
 
 // emptyCursor is a cursor without rows.
 type emptyCursor struct{}
@@ -70,33 +70,33 @@ func (emptyCursor) Close() error { return nil }
 
 // Entries implements rows.Reader.
 func (s *snapshot) Entries(c *rows.Collection, x *rows.Index, b rows.Bounds) (rows.EntryCursor, error) {
-	if err := s.readable(c); err != nil {
+	if err := s.checkRead(c); err != nil {
 		return nil, err
 	}
 	p := s.rightsTo(c.Name)
-	if p.SeesNothing() || hides(p, x) {
+	if p.SeesNothing() || indexesHiddenField(p, x) {
 		return emptyCursor{}, nil
 	}
 	inner, err := s.inner.Entries(c, x, b)
 	if err != nil || s.seesEveryRow(c) {
 		return inner, err
 	}
-	return &entries{EntryCursor: inner, s: s, p: p, c: c, prefixLen: visibilityPrefix(p, x)}, nil
+	return &entryCursor{EntryCursor: inner, snapshot: s, rights: p, collection: c, prefixLen: visibilityPrefix(p, x)}, nil
 }
 
-// entries iterates over the index entries of visible documents.
-type entries struct {
+// entryCursor iterates over the index entries of visible documents.
+type entryCursor struct {
 	rows.EntryCursor
-	s *snapshot
-	p *policy.Collection
-	c *rows.Collection
+	snapshot   *snapshot
+	rights     *policy.Collection
+	collection *rows.Collection
 	// prefixLen is the number of leading values of an entry that decide its visibility, or 0.
 	// Entries that start with lastPrefix reuse the last verdict.
 	prefixLen  int
 	lastPrefix []byte
 	visible    bool
 	row        rows.Row // the entry's document, if it was read
-	read       bool
+	rowLoaded  bool
 	err        error
 }
 
@@ -118,9 +118,9 @@ func visibilityPrefix(p *policy.Collection, x *rows.Index) int {
 }
 
 // Next implements rows.EntryCursor.
-func (e *entries) Next() bool {
+func (e *entryCursor) Next() bool {
 	for e.err == nil && e.EntryCursor.Next() {
-		e.read = false
+		e.rowLoaded = false
 		if len(e.lastPrefix) == 0 || !bytes.HasPrefix(e.Entry(), e.lastPrefix) {
 			if e.visible, e.err = e.checkEntry(); e.err != nil {
 				return false
@@ -134,25 +134,25 @@ func (e *entries) Next() bool {
 }
 
 // checkEntry reads the document of the current entry and reports whether it is visible.
-func (e *entries) checkEntry() (seen bool, err error) {
-	e.row, seen, err = e.s.get(e.c, e.p, string(e.Key()))
-	e.read = seen
+func (e *entryCursor) checkEntry() (visible bool, err error) {
+	e.row, visible, err = e.snapshot.get(e.collection, e.rights, string(e.Key()))
+	e.rowLoaded = visible
 	e.lastPrefix = e.lastPrefix[:0]
 	if n := prefixBytes(e.Entry(), e.prefixLen); n > 0 {
 		e.lastPrefix = append(e.lastPrefix, e.Entry()[:n]...)
 	}
-	return seen, err
+	return visible, err
 }
 
 // Document implements rows.DocumentCursor.
-func (e *entries) Document() (rows.Row, bool, error) {
+func (e *entryCursor) Document() (rows.Row, bool, error) {
 	switch {
-	case e.read:
+	case e.rowLoaded:
 		return e.row, true, nil
-	case e.p.HidesFields():
-		return e.s.get(e.c, e.p, string(e.Key()))
+	case e.rights.HidesFields():
+		return e.snapshot.get(e.collection, e.rights, string(e.Key()))
 	}
-	return e.s.inner.Get(e.c, string(e.Key())) // Next has checked its visibility
+	return e.snapshot.inner.Get(e.collection, string(e.Key())) // Next has checked its visibility
 }
 
 // prefixBytes returns the encoded length of an entry's first values. It returns 0 unless all
@@ -170,7 +170,7 @@ func prefixBytes(entry []byte, values int) int {
 }
 
 // Err implements rows.EntryCursor.
-func (e *entries) Err() error {
+func (e *entryCursor) Err() error {
 	if e.err != nil {
 		return e.err
 	}

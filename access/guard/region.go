@@ -33,16 +33,16 @@ func (name Region) Transaction(inner rows.Transaction, r *policy.Rights) rows.Tr
 // checked against one document while a different one is overwritten.
 func (name Region) withStoredKey(w rows.Write, key string) (rows.Write, error) {
 	placement := w.Collection.Placement
-	whole, err := placement.Key(string(name), key, w.Document)
-	if named, ok := w.Document.Get("_key"); ok && named.Str() != key {
+	storedKey, err := placement.Key(string(name), key, w.Document)
+	if keyField, ok := w.Document.Get("_key"); ok && keyField.Str() != key {
 		err = errors.New("the document has another _key than the write")
 	}
 	if err == nil {
-		_, err = placement.RegionOfKey(whole)
+		_, err = placement.RegionOfKey(storedKey)
 	}
 	if err != nil {
 		return w, &fabric.Error{Code: fabric.BadDocument, Index: -1, Collection: w.Collection.Name, Message: err.Error()}
 	}
-	w.Key, w.Document = whole, w.Document.Without("_key")
+	w.Key, w.Document = storedKey, w.Document.Without("_key")
 	return w, nil
 }

@@ -11,15 +11,15 @@ import (
 // seriesPolicy returns the policy that filters a time series by its key fields, or nil if
 // all of it is visible. It refuses any other restriction.
 func (s *snapshot) seriesPolicy(c *rows.Collection) (*policy.Collection, error) {
-	if err := s.readable(c); err != nil {
+	if err := s.checkRead(c); err != nil {
 		return nil, err
 	}
 	p := s.rightsTo(c.Name)
 	if p.SeesAll() || c.Series == nil {
 		return nil, nil
 	}
-	other := slices.ContainsFunc(p.ConditionFields(), func(path value.Path) bool { return len(path) == 0 || !slices.Contains(c.Series.Keys, path[0]) })
-	if other || p.HidesFields() {
+	usesNonKeyField := slices.ContainsFunc(p.ConditionFields(), func(path value.Path) bool { return len(path) == 0 || !slices.Contains(c.Series.Keys, path[0]) })
+	if usesNonKeyField || p.HidesFields() {
 		return nil, &policy.DeniedError{Text: "the time series " + c.Name + " cannot be shown in part: conditions on its rows may name only the fields that name a series, and no field can be hidden"}
 	}
 	return p, nil
@@ -47,18 +47,18 @@ func (s *snapshot) Series(c *rows.Collection, q rows.SeriesQuery) (rows.PointCur
 	if err != nil || p == nil {
 		return inner, err
 	}
-	return &points{inner, p, c}, nil
+	return &pointCursor{inner, p, c}, nil
 }
 
-// points iterates over the visible series.
-type points struct {
+// pointCursor iterates over the visible series.
+type pointCursor struct {
 	rows.PointCursor
 	p *policy.Collection
 	c *rows.Collection
 }
 
 // Next implements rows.PointCursor.
-func (x *points) Next() bool {
+func (x *pointCursor) Next() bool {
 	for x.PointCursor.Next() {
 		if seriesVisible(x.p, x.c, x.Keys()) {
 			return true
@@ -77,17 +77,18 @@ func (s *snapshot) Rollups(c *rows.Collection, q rows.SeriesQuery, bucket int64)
 	if err != nil || !ok || p == nil {
 		return inner, ok, err
 	}
-	return &rollups{inner, p, c}, true, nil
+	return &rollupCursor{inner, p, c}, true, nil
 }
 
-type rollups struct {
+// rollupCursor iterates over the roll-ups of the visible series.
+type rollupCursor struct {
 	rows.RollupCursor
 	p *policy.Collection
 	c *rows.Collection
 }
 
 // Next implements rows.RollupCursor.
-func (x *rollups) Next() bool {
+func (x *rollupCursor) Next() bool {
 	for x.RollupCursor.Next() {
 		if seriesVisible(x.p, x.c, x.Keys()) {
 			return true

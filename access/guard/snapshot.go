@@ -43,22 +43,22 @@ func (s *snapshot) Conditions(c *rows.Collection) [][]predicate.Part {
 
 // The system collections whose documents are filtered by the rights to what they describe.
 const (
-	collectionsListed = "_collections"
-	graphsListed      = "_graphs"
-	workersListed     = "_restql" // saved queries
+	collectionCatalog = "_collections"
+	graphCatalog      = "_graphs"
+	workerCatalog     = "_restql" // saved queries
 )
 
 // rightsTo returns the rights to a collection. Every caller may read the list of collections,
 // because it is filtered.
 func (s *snapshot) rightsTo(name string) *policy.Collection {
-	if name == collectionsListed {
+	if name == collectionCatalog {
 		return (*policy.Rights)(nil).Collection(name)
 	}
 	return s.rights.Collection(name)
 }
 
-// exists reports whether the caller has any right to a collection.
-func (s *snapshot) exists(name string) bool { return s.rightsTo(name).Right() != 0 }
+// hasAnyRight reports whether the caller has any right to a collection.
+func (s *snapshot) hasAnyRight(name string) bool { return s.rightsTo(name).Right() != 0 }
 
 // All implements query.Limited. It reports whether the caller sees all of a collection.
 func (s *snapshot) All(c *rows.Collection) bool {
@@ -70,25 +70,25 @@ func (s *snapshot) seesEveryRow(c *rows.Collection) bool {
 	return !strings.HasPrefix(c.Name, "_") && s.rightsTo(c.Name).SeesRows()
 }
 
-// readable fails if the caller lacks the right to read a collection.
-func (s *snapshot) readable(c *rows.Collection) error {
+// checkRead fails if the caller lacks the right to read a collection.
+func (s *snapshot) checkRead(c *rows.Collection) error {
 	if !s.rightsTo(c.Name).Right().Has(policy.Read) {
 		return policy.Missing(policy.Read, c.Name)
 	}
 	return s.rightsErr
 }
 
-// show returns a document without its hidden fields, or false if it is not visible.
-func (s *snapshot) show(p *policy.Collection, doc *rows.Row) (rows.Row, bool) {
+// filterRow returns a document without its hidden fields, or false if it is not visible.
+func (s *snapshot) filterRow(p *policy.Collection, doc *rows.Row) (rows.Row, bool) {
 	switch doc.Collection.Name {
-	case collectionsListed:
+	case collectionCatalog:
 		name, _ := value.Lazy(doc.Text).Get("name")
-		return *doc, s.exists(name.Str())
-	case workersListed:
+		return *doc, s.hasAnyRight(name.Str())
+	case workerCatalog:
 		if !s.rights.Worker(string(doc.Key)).Has(policy.Read) {
 			return *doc, false
 		}
-	case graphsListed:
+	case graphCatalog:
 		if !s.rights.SeesGraph(value.Lazy(doc.Text)) {
 			return *doc, false
 		}
@@ -99,7 +99,7 @@ func (s *snapshot) show(p *policy.Collection, doc *rows.Row) (rows.Row, bool) {
 // Collection implements rows.Reader.
 func (s *snapshot) Collection(name string) (*rows.Collection, bool) {
 	c, ok := s.inner.Collection(name)
-	if !ok || !s.exists(name) {
+	if !ok || !s.hasAnyRight(name) {
 		return nil, false
 	}
 	return s.redact(c), true
@@ -109,7 +109,7 @@ func (s *snapshot) Collection(name string) (*rows.Collection, bool) {
 func (s *snapshot) Collections() []*rows.Collection {
 	var out []*rows.Collection
 	for _, c := range s.inner.Collections() {
-		if s.exists(c.Name) {
+		if s.hasAnyRight(c.Name) {
 			out = append(out, s.redact(c))
 		}
 	}
@@ -128,7 +128,7 @@ func (s *snapshot) redact(c *rows.Collection) *rows.Collection {
 	if redacted, ok := s.redacted[c]; ok {
 		return redacted
 	}
-	hidden := func(x *rows.Index) bool { return hides(p, x) }
+	hidden := func(x *rows.Index) bool { return indexesHiddenField(p, x) }
 	redacted := *c
 	redacted.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), hidden)
 	redacted.Building = slices.DeleteFunc(slices.Clone(c.Building), hidden)
@@ -140,8 +140,8 @@ func (s *snapshot) redact(c *rows.Collection) *rows.Collection {
 	return &redacted
 }
 
-// hides reports whether an index includes a hidden field.
-func hides(p *policy.Collection, x *rows.Index) bool {
+// indexesHiddenField reports whether an index includes a hidden field.
+func indexesHiddenField(p *policy.Collection, x *rows.Index) bool {
 	return slices.ContainsFunc(x.Fields, func(f rows.Field) bool { return p.Hides(f.Path) })
 }
 
@@ -151,7 +151,7 @@ func (s *snapshot) Graph(name string) (*rows.Graph, bool, error) {
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	invisible := func(name string) bool { return !s.exists(name) }
+	invisible := func(name string) bool { return !s.hasAnyRight(name) }
 	out := &rows.Graph{Name: g.Name, Orphans: slices.DeleteFunc(slices.Clone(g.Orphans), invisible)}
 	for _, e := range g.Edges {
 		if !invisible(e.Collection) {
@@ -164,7 +164,7 @@ func (s *snapshot) Graph(name string) (*rows.Graph, bool, error) {
 
 // Get implements rows.Reader.
 func (s *snapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
-	if err := s.readable(c); err != nil {
+	if err := s.checkRead(c); err != nil {
 		return rows.Row{}, false, err
 	}
 	if s.All(c) {
@@ -178,7 +178,7 @@ func (s *snapshot) get(c *rows.Collection, p *policy.Collection, key string) (ro
 	if err != nil || !ok {
 		return rows.Row{}, false, err
 	}
-	if row, ok = s.show(p, &row); !ok {
+	if row, ok = s.filterRow(p, &row); !ok {
 		return rows.Row{}, false, nil
 	}
 	return row, true, nil

@@ -9,14 +9,14 @@ import (
 
 // Count implements rows.Statistics. It counts only visible documents.
 func (s *snapshot) Count(c *rows.Collection) (int64, error) {
-	if err := s.readable(c); err != nil {
+	if err := s.checkRead(c); err != nil {
 		return 0, err
 	}
 	if s.seesEveryRow(c) {
 		return s.inner.Count(c)
 	}
 	if c.Series != nil {
-		return s.points(c)
+		return s.countPoints(c)
 	}
 	cursor, err := s.Documents(c, rows.Bounds{})
 	if err != nil {
@@ -33,8 +33,8 @@ func (s *snapshot) Count(c *rows.Collection) (int64, error) {
 	return n, cursor.Close()
 }
 
-// points counts the visible points of a time series.
-func (s *snapshot) points(c *rows.Collection) (int64, error) {
+// countPoints counts the visible points of a time series.
+func (s *snapshot) countPoints(c *rows.Collection) (int64, error) {
 	cursor, err := s.Series(c, rows.SeriesQuery{Keys: make([]*value.Value, len(c.Series.Keys)), From: math.MinInt64, To: math.MaxInt64})
 	if err != nil {
 		return 0, err
@@ -52,7 +52,7 @@ func (s *snapshot) points(c *rows.Collection) (int64, error) {
 
 // Within implements rows.Statistics.
 func (s *snapshot) Within(c *rows.Collection, x *rows.Index, b rows.Bounds, limit int) (int, error) {
-	if err := s.readable(c); err != nil {
+	if err := s.checkRead(c); err != nil {
 		return 0, err
 	}
 	if s.All(c) {
@@ -89,7 +89,7 @@ func (s *snapshot) Distinct(c *rows.Collection, x *rows.Index) ([]float64, error
 // Split implements rows.Statistics. The keys may belong to hidden documents, but they only
 // partition a scan and never reach the caller.
 func (s *snapshot) Split(c *rows.Collection, parts int) ([][]byte, error) {
-	if err := s.readable(c); err != nil {
+	if err := s.checkRead(c); err != nil {
 		return nil, err
 	}
 	return s.inner.Split(c, parts)

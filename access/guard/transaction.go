@@ -71,8 +71,7 @@ func (t *transaction) Write(w rows.Write) (rows.Written, error) {
 	return rows.Written{Key: written.Key, Old: replyDocument(p, written.Old), New: replyDocument(p, written.New)}, nil
 }
 
-// replyDocument returns what a write's reply may show of a document. Of a hidden document
-// that is only its identity.
+// replyDocument returns what a write's reply may show of a document. For a hidden document it returns only _id, _key and _rev.
 func replyDocument(p *policy.Collection, doc value.Value) value.Value {
 	if doc.IsNull() {
 		return doc
@@ -128,11 +127,11 @@ func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write
 	if !found && upsert {
 		return w, p.Change(value.Null(), withIdentity(w.Document, w.Collection, key))
 	}
-	seen := row
+	redacted := row
 	if found {
 		found = false
 		if p.Right().Has(policy.Read) {
-			seen, found = p.ShowStored(&row)
+			redacted, found = p.ShowStored(&row)
 		}
 		if !found && upsert {
 			return w, &fabric.Error{Code: fabric.KeyExists, Index: -1, Collection: w.Collection.Name, Key: key, Message: fmt.Sprintf("a document with key %q exists already", key)}
@@ -142,25 +141,25 @@ func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write
 		return w, &fabric.Error{Code: fabric.NotFound, Index: -1, Collection: w.Collection.Name, Key: key, Message: fmt.Sprintf("document %q does not exist", key)}
 	}
 	if w.IfRev != "" {
-		if rev := rows.FormatRev(seen.Stamp, seen.Hash); rev != w.IfRev {
+		if rev := rows.FormatRev(redacted.Stamp, redacted.Hash); rev != w.IfRev {
 			return w, &fabric.Error{Code: fabric.RevConflict, Index: -1, Collection: w.Collection.Name, Key: key, Rev: rev,
 				Message: fmt.Sprintf("the document has revision %s, not %s", rev, w.IfRev)}
 		}
 		w.IfRev = "" // the transaction tracks the read and detects conflicts
 	}
 	w.Key = key
-	return checkExisting(p, w, &row, &seen)
+	return checkExisting(p, w, &row, &redacted)
 }
 
-// checkExisting authorises a write to an existing, visible document.
-func checkExisting(p *policy.Collection, w rows.Write, row, seen *rows.Row) (rows.Write, error) {
+// checkExisting authorises a write to an existing, visible document. row is the stored document, and redacted is the caller's view of it.
+func checkExisting(p *policy.Collection, w rows.Write, row, redacted *rows.Row) (rows.Write, error) {
 	old := withIdentity(value.Lazy(row.Text), w.Collection, w.Key)
 	if w.Op == rows.Remove {
 		return w, p.Change(old, value.Null())
 	}
 	next := w.Document.Without("_id").Without("_key").Without("_rev")
 	if w.Op == rows.Update || w.Op == rows.Merge {
-		next = value.MergePatch(value.Lazy(seen.Text), next, w.KeepNull, w.MergeObjects)
+		next = value.MergePatch(value.Lazy(redacted.Text), next, w.KeepNull, w.MergeObjects)
 	}
 	next, err := p.KeepHidden(old, next)
 	if err != nil {

@@ -26,7 +26,7 @@ type Definition struct {
 }
 
 const (
-	maxIssuers   = 20 // of a fabric
+	maxIssuers   = 20 // per fabric
 	maxTextBytes = 2000
 	maxMappings  = 200 // roles, claim values and attributes of one issuer
 )
@@ -43,9 +43,9 @@ func (d Definition) Check(name string) (Definition, error) {
 		return d, fmt.Errorf("the name of an issuer is a letter and up to 63 letters, digits, _ or -, not %.80q", name)
 	case !hasColon || !namePattern.MatchString(word):
 		return d, fmt.Errorf("subjectPrefix is %.80q: want a name and a colon, as in %q", d.SubjectPrefix, name+":")
-	case !isText(d.Issuer):
+	case !hasValidLength(d.Issuer):
 		return d, errors.New("issuer is missing or too long: want the claim iss of the tokens, as in https://example.eu.auth0.com/")
-	case !isText(d.Audience):
+	case !hasValidLength(d.Audience):
 		return d, errors.New("audience is missing or too long: want the claim aud of the tokens, so that those of other applications are refused")
 	}
 	if err := CheckURL(d.KeySource()); err != nil {
@@ -61,16 +61,16 @@ func (d Definition) Check(name string) (Definition, error) {
 	return d, d.checkMappings()
 }
 
-func isText(s string) bool { return s != "" && len(s) <= maxTextBytes }
+func hasValidLength(s string) bool { return s != "" && len(s) <= maxTextBytes }
 
 func (d Definition) checkMappings() error {
 	count := len(d.Roles) + len(d.Attributes)
 	for path, byValue := range d.RoleClaims {
-		if !isText(path) || len(byValue) == 0 {
+		if !hasValidLength(path) || len(byValue) == 0 {
 			return fmt.Errorf(`roleClaims has %.80q: want the path of a claim, with roles by its values, as in {"plan": {"pro": ["subscriber"]}}`, path)
 		}
 		for claimed, roles := range byValue {
-			if count += len(roles); !isText(claimed) || len(roles) == 0 {
+			if count += len(roles); !hasValidLength(claimed) || len(roles) == 0 {
 				return fmt.Errorf("roleClaims has %.80q for %.80q: want a value of the claim, with at least one role", claimed, path)
 			}
 		}
@@ -79,7 +79,7 @@ func (d Definition) checkMappings() error {
 		if name == "user" || name == "tenant" {
 			return fmt.Errorf("the location sets the attribute %s: choose another name", name)
 		}
-		if name == "" || len(name) > 100 || !isText(path) {
+		if name == "" || len(name) > 100 || !hasValidLength(path) {
 			return fmt.Errorf("attributes has %.80q: want a name of 1 to 100 bytes, with the path of a claim", name)
 		}
 	}
@@ -111,7 +111,7 @@ func (d Definition) KeySource() string {
 
 // CheckURL refuses an address whose keys an attacker could replace in transit.
 func CheckURL(address string) error {
-	if u, err := url.Parse(address); err == nil && isText(address) && u.Hostname() != "" && u.User == nil {
+	if u, err := url.Parse(address); err == nil && hasValidLength(address) && u.Hostname() != "" && u.User == nil {
 		ip, _ := netip.ParseAddr(u.Hostname()) // the zero address is not loopback
 		if u.Scheme == "https" || u.Scheme == "http" && (ip.IsLoopback() || u.Hostname() == "localhost") {
 			return nil
@@ -133,7 +133,7 @@ func CheckAll(all map[string]Definition) error {
 	return nil
 }
 
-// Conflict reports another issuer that takes the same tokens as the named one, or gives the same subjects to other people.
+// Conflict returns an error if another issuer accepts the same tokens as the named one, or maps different people to the same subjects.
 func Conflict(all map[string]Definition, name string) error {
 	d := all[name]
 	for _, otherName := range slices.Sorted(maps.Keys(all)) {

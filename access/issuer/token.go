@@ -19,7 +19,7 @@ const MaxAge = 30 * 24 * time.Hour
 const (
 	maxTokenBytes   = 16 << 10
 	maxSubjectBytes = 255
-	maxClockLead    = time.Minute // by which the provider's clock may be ahead
+	maxClockLead    = time.Minute // how far the provider's clock may be ahead
 
 	// ownHeader begins the tokens and tickets that Selvedge signs: {"alg":"HS256","typ":"JWT"}.
 	ownHeader = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9."
@@ -51,7 +51,7 @@ func ParseToken(text string, now time.Time) (*Token, error) {
 	if len(text) > maxTokenBytes {
 		return nil, fmt.Errorf("the token has %d bytes, at most %d are possible", len(text), maxTokenBytes)
 	}
-	c := jwt.MapClaims{} // a struct would also take a custom claim Sub for sub
+	c := jwt.MapClaims{} // decoding into a struct ignores case, and would mistake a custom claim Sub for sub
 	parsed, parts, err := jwt.NewParser().ParseUnverified(text, c)
 	if err != nil {
 		return nil, errors.New("the token is not a valid JWT")
@@ -78,11 +78,11 @@ func ParseToken(text string, now time.Time) (*Token, error) {
 func (t *Token) readTimes(c jwt.Claims, now time.Time) error {
 	issued, issuedErr := c.GetIssuedAt()
 	expires, expiresErr := c.GetExpirationTime()
-	begins, beginsErr := c.GetNotBefore()
-	if errors.Join(issuedErr, expiresErr, beginsErr) != nil || issued == nil || expires == nil {
+	notBefore, notBeforeErr := c.GetNotBefore()
+	if errors.Join(issuedErr, expiresErr, notBeforeErr) != nil || issued == nil || expires == nil {
 		return errors.New("the token needs the claims iat and exp, and all its times in Unix seconds")
 	}
-	if latest := now.Add(maxClockLead); issued.After(latest) || begins != nil && begins.After(latest) {
+	if latest := now.Add(maxClockLead); issued.After(latest) || notBefore != nil && notBefore.After(latest) {
 		return errors.New("the token is not valid yet: check the clocks of the provider and of this location")
 	}
 	t.Issued, t.Expires = issued.Time, issued.Add(min(expires.Sub(issued.Time), MaxAge))
@@ -105,8 +105,8 @@ func (t *Token) SignedBy(keys *Keys) bool {
 	return false
 }
 
-// NamesKey reports whether one of the keys has the token's key id.
-func (t *Token) NamesKey(keys *Keys) bool {
+// HasKeyIDIn reports whether one of the keys has the token's key id.
+func (t *Token) HasKeyIDIn(keys *Keys) bool {
 	return slices.ContainsFunc(keys.list, func(k key) bool { return k.ID == t.keyID })
 }
 

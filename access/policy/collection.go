@@ -16,7 +16,7 @@ type Collection struct {
 	right         Right
 	reads, writes []*grant // from the roles whose conditions can hold
 	seesAll       bool     // every document, with every field
-	changesAll    bool
+	changesAll    bool     // no row condition or field rule restricts writes
 	everHidden    *mask    // fields that are hidden in at least some documents
 	memberships   []string // the IDs of the memberships that row conditions use
 	// seesDocument, if set, also hides documents by their key or content.
@@ -43,7 +43,7 @@ func Missing(right Right, collection string) error {
 // the caller.
 func (c *Collection) Right() Right { return c.right }
 
-// Whole reports whether the caller sees everything, and no condition or field restricts its writes.
+// Whole reports whether access is unrestricted: the caller sees everything, and no condition or field restricts its writes.
 func (c *Collection) Whole() bool {
 	return c.SeesAll() && (c.changesAll || !c.right.Has(Write))
 }
@@ -53,7 +53,7 @@ func (c *Collection) SeesAll() bool { return c.right.Has(Read) && c.seesAll }
 
 // SeesRows reports whether at least part of every document is visible.
 func (c *Collection) SeesRows() bool {
-	return c.right.Has(Read) && c.seesDocument == nil && (c.seesAll || slices.ContainsFunc(c.reads, func(g *grant) bool { return g.when == nil }))
+	return c.right.Has(Read) && c.seesDocument == nil && (c.seesAll || slices.ContainsFunc(c.reads, func(g *grant) bool { return g.condition == nil }))
 }
 
 // SeesNothing reports whether no document can be visible.
@@ -65,23 +65,23 @@ func (c *Collection) computeEverHidden() {
 	if c.seesAll {
 		return
 	}
-	always := false
+	hasUnconditional := false
 	for _, g := range c.reads {
 		switch {
-		case g.when != nil:
-			if !always {
+		case g.condition != nil:
+			if !hasUnconditional {
 				c.everHidden = union(c.everHidden, g.hidden)
 			}
-		case always:
+		case hasUnconditional:
 			c.everHidden = intersect(c.everHidden, g.hidden)
 		default:
-			c.everHidden, always = g.hidden, true
+			c.everHidden, hasUnconditional = g.hidden, true
 		}
 	}
 }
 
 // Hides reports whether a field, or a field above or below it, is hidden in some document.
-func (c *Collection) Hides(path value.Path) bool { return c.everHidden.touches(path) }
+func (c *Collection) Hides(path value.Path) bool { return c.everHidden.overlaps(path) }
 
 // HidesFields reports whether any field is hidden in some document.
 func (c *Collection) HidesFields() bool { return c.everHidden != nil }
@@ -93,7 +93,7 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 			return value.Null(), false
 		}
 	}
-	hidden, ok := c.sees(func(b *predicate.Bound) bool { return b.Holds(doc) })
+	hidden, ok := c.visibility(func(b *predicate.Bound) bool { return b.Holds(doc) })
 	switch {
 	case !ok:
 		return value.Null(), false
@@ -103,7 +103,7 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 	doc = hidden.strip(doc)
 	if rev, ok := doc.Get("_rev"); ok && len(rev.Str()) == rows.RevLen {
 		content := value.AppendJSON(nil, doc.Without("_id").Without("_key").Without("_rev"))
-		hash := rows.FormatRev(clock.Stamp{}, hashOf(content))[rows.StampLen:]
+		hash := rows.FormatRev(clock.Stamp{}, redactedHash(content))[rows.StampLen:]
 		doc = doc.With("_rev", value.String(rev.Str()[:rows.StampLen]+hash))
 	}
 	return doc, true
@@ -112,7 +112,7 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 // ShowStored is Show for a stored row, which has no system attributes. It copies only if it
 // hides a field.
 func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
-	hidden, ok := c.sees(func(b *predicate.Bound) bool { return b.HoldsOf(doc.Text, doc.Collection.Name, doc.Key) })
+	hidden, ok := c.visibility(func(b *predicate.Bound) bool { return b.HoldsOf(doc.Text, doc.Collection.Name, doc.Key) })
 	ok = ok && (c.seesDocument == nil || c.seesDocument(string(doc.Key), value.Lazy(doc.Text)))
 	out := *doc
 	if !ok || hidden == nil {
@@ -120,22 +120,22 @@ func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
 	}
 	if v := value.Lazy(doc.Text); hidden.findIn(v, value.Path{}) != nil {
 		out.Text = value.AppendJSON(make([]byte, 0, len(doc.Text)), hidden.strip(v))
-		out.Hash = hashOf(out.Text)
+		out.Hash = redactedHash(out.Text)
 	}
 	return out, true
 }
 
-// hashOf replaces the content hash in a revision, which would let a caller guess hidden values.
-func hashOf(shown []byte) uint32 { return crc32.ChecksumIEEE(shown) }
+// redactedHash replaces the content hash in a revision, which would let a caller guess hidden values.
+func redactedHash(shown []byte) uint32 { return crc32.ChecksumIEEE(shown) }
 
-// sees reports whether a document is visible, and which of its fields are hidden.
-func (c *Collection) sees(holds func(*predicate.Bound) bool) (hidden *mask, ok bool) {
+// visibility reports whether a document is visible, and which of its fields are hidden. holds evaluates a row condition on that document.
+func (c *Collection) visibility(holds func(*predicate.Bound) bool) (hidden *mask, ok bool) {
 	if c.seesAll {
 		return nil, true
 	}
 	for _, g := range c.reads {
 		switch {
-		case g.when != nil && !holds(g.when):
+		case g.condition != nil && !holds(g.condition):
 			continue
 		case ok:
 			hidden = intersect(hidden, g.hidden)
@@ -152,7 +152,7 @@ func (c *Collection) sees(holds func(*predicate.Bound) bool) (hidden *mask, ok b
 // KeepHidden copies the hidden fields of a document into its replacement. It fails if the
 // replacement sets one of them.
 func (c *Collection) KeepHidden(old, next value.Value) (value.Value, error) {
-	hidden, _ := c.sees(func(b *predicate.Bound) bool { return b.Holds(old) })
+	hidden, _ := c.visibility(func(b *predicate.Bound) bool { return b.Holds(old) })
 	if hidden == nil {
 		return next, nil
 	}
@@ -181,7 +181,7 @@ func (c *Collection) Change(old, next value.Value) error {
 		subject = next
 	}
 	for _, g := range c.writes {
-		if g.when == nil || g.when.Holds(subject) {
+		if g.condition == nil || g.condition.Holds(subject) {
 			matching = append(matching, g)
 		}
 	}
@@ -189,12 +189,12 @@ func (c *Collection) Change(old, next value.Value) error {
 		return deny("documents like this one may not be written")
 	}
 	if next.IsNull() {
-		if !slices.ContainsFunc(matching, func(g *grant) bool { return g.change == nil }) {
+		if !slices.ContainsFunc(matching, func(g *grant) bool { return g.writable == nil }) {
 			return deny("the document may not be removed, as only some of its fields may be written")
 		}
 		return nil
 	}
-	if !slices.ContainsFunc(c.writes, func(g *grant) bool { return g.when == nil || g.when.Holds(next) }) {
+	if !slices.ContainsFunc(c.writes, func(g *grant) bool { return g.condition == nil || g.condition.Holds(next) }) {
 		return deny("the document would become one that may not be written")
 	}
 	if path := forbiddenChange(matching, old, next, nil); path != nil {
@@ -246,19 +246,19 @@ func forbiddenMemberChange(grants []*grant, old, next value.Value, path value.Pa
 
 // allows reports whether all of a field may be written.
 func (g *grant) allows(path value.Path) bool {
-	return len(path) > 0 && !g.hidden.touches(path) && (g.change == nil || slices.ContainsFunc(g.change, path.HasPrefix))
+	return len(path) > 0 && !g.hidden.overlaps(path) && (g.writable == nil || slices.ContainsFunc(g.writable, path.HasPrefix))
 }
 
 // allowsPart reports whether a field, or a field below it, may be written.
 func (g *grant) allowsPart(path value.Path) bool {
 	hidden := g.hidden
 	for _, name := range path {
-		hidden = hidden.at(name)
+		hidden = hidden.child(name)
 	}
 	if hidden != nil && hidden.whole {
 		return false
 	}
-	return g.change == nil || slices.ContainsFunc(g.change, func(p value.Path) bool { return path.HasPrefix(p) || p.HasPrefix(path) })
+	return g.writable == nil || slices.ContainsFunc(g.writable, func(p value.Path) bool { return path.HasPrefix(p) || p.HasPrefix(path) })
 }
 
 // ConditionFields returns the fields that decide whether a document is visible. An empty path means
@@ -266,8 +266,8 @@ func (g *grant) allowsPart(path value.Path) bool {
 func (c *Collection) ConditionFields() []value.Path {
 	var list []value.Path
 	for _, g := range c.reads {
-		if g.when != nil {
-			list = append(list, g.when.Condition().Fields()...)
+		if g.condition != nil {
+			list = append(list, g.condition.Condition().Fields()...)
 		}
 	}
 	return list
@@ -281,12 +281,12 @@ func (c *Collection) Filters() [][]predicate.Part {
 	}
 	var out [][]predicate.Part
 	for _, g := range c.reads {
-		if g.when == nil {
+		if g.condition == nil {
 			return nil
 		}
 		var list []predicate.Part
 		for _, part := range g.filters {
-			if !slices.ContainsFunc(part.Fields, c.everHidden.touches) {
+			if !slices.ContainsFunc(part.Fields, c.everHidden.overlaps) {
 				list = append(list, part)
 			}
 		}

@@ -6,23 +6,23 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// graphs is the system collection that holds the definition of each named graph.
-const graphs = "_graphs"
+// graphsCollection is the system collection that holds the definition of each named graph.
+const graphsCollection = "_graphs"
 
 // hideGraphs hides, on every read path, the definitions of graphs that name a
 // collection which does not exist for the caller. If a role names the
 // collection _graphs, its rights apply unfiltered.
 func (r *Rights) hideGraphs() {
-	hidesSome := r.other.right == 0
+	hidesSome := r.defaultUser.right == 0
 	for _, c := range r.collections {
 		hidesSome = hidesSome || c.right == 0
 	}
-	if _, named := r.collections[graphs]; named || !r.system.right.Has(Read) || !hidesSome {
+	if _, named := r.collections[graphsCollection]; named || !r.defaultSystem.right.Has(Read) || !hidesSome {
 		return
 	}
-	c := *r.system
+	c := *r.defaultSystem
 	c.seesAll, c.seesDocument = false, func(_ string, doc value.Value) bool { return r.SeesGraph(doc) }
-	r.collections[graphs] = &c
+	r.collections[graphsCollection] = &c
 }
 
 // SeesGraph reports whether every collection that the definition of a graph names exists for the caller.

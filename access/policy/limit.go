@@ -13,12 +13,12 @@ type Limit struct {
 	Withdrawn func(collection string) Right
 	// Tightened reports whether Withdrawn now withdraws a right that it allowed earlier.
 	Tightened func() bool
-	// Copies, unless nil, maps each field of a collection that encodes other fields to those fields.
+	// Copies, unless nil, maps each derived field of a collection to the fields whose values it contains.
 	Copies func(collection string) map[string][]string
 }
 
-// Limited returns the same rights under a limit. r must not be nil.
-func (r *Rights) Limited(l *Limit) *Rights {
+// WithLimit returns the same rights under a limit. r must not be nil.
+func (r *Rights) WithLimit(l *Limit) *Rights {
 	out := *r
 	out.limit = l
 	return &out
@@ -53,7 +53,7 @@ func hideCopies(c *Collection, copies map[string][]string) *Collection {
 	for _, g := range c.reads {
 		stricter := *g
 		for field, originals := range copies {
-			if slices.ContainsFunc(originals, func(name string) bool { return g.hidden.touches(value.Path{name}) }) {
+			if slices.ContainsFunc(originals, func(name string) bool { return g.hidden.overlaps(value.Path{name}) }) {
 				stricter.hidden = union(stricter.hidden, maskOf([]value.Path{{field}}))
 			}
 		}
@@ -69,11 +69,11 @@ func (r *Rights) SeesEverything() bool {
 		return true
 	}
 	for name, c := range r.collections {
-		if !system(name) && !c.SeesAll() {
+		if !isSystemCollection(name) && !c.SeesAll() {
 			return false
 		}
 	}
-	return r.other.SeesAll() && r.streams.SeesEverything()
+	return r.defaultUser.SeesAll() && r.streams.SeesEverything()
 }
 
 // ReadsAllWorkers reports whether the caller may read the text of every saved query,
@@ -87,5 +87,5 @@ func (r *Rights) ReadsAllWorkers() bool {
 			return false
 		}
 	}
-	return r.worker.Has(Read)
+	return r.defaultWorker.Has(Read)
 }

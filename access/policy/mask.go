@@ -37,8 +37,8 @@ func (m *mask) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(m.children, name, func(b *mask, name string) int { return strings.Compare(b.name, name) })
 }
 
-// at returns the mask of a member, or nil.
-func (m *mask) at(name string) *mask {
+// child returns the mask of a member, or nil.
+func (m *mask) child(name string) *mask {
 	if m == nil || m.whole {
 		return m
 	}
@@ -48,10 +48,10 @@ func (m *mask) at(name string) *mask {
 	return nil
 }
 
-// touches reports whether the mask includes a path, or a field above or below it.
-func (m *mask) touches(path value.Path) bool {
+// overlaps reports whether the mask includes a path, or a field above or below it.
+func (m *mask) overlaps(path value.Path) bool {
 	for _, name := range path {
-		if m = m.at(name); m == nil || m.whole {
+		if m = m.child(name); m == nil || m.whole {
 			break
 		}
 	}
@@ -120,7 +120,7 @@ func (m *mask) strip(v value.Value) value.Value {
 		members := v.Members()
 		out := make([]value.Member, 0, len(members))
 		for _, member := range members {
-			if child := m.at(member.Name); child == nil || !child.whole {
+			if child := m.child(member.Name); child == nil || !child.whole {
 				out = append(out, value.Member{Name: member.Name, Value: child.strip(member.Value)})
 			}
 		}

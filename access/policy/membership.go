@@ -18,7 +18,7 @@ type Membership struct {
 	// ID is a hash of the definition, because two roles may give one name to different memberships. It also names the bind parameter.
 	ID         string
 	Collection string
-	Where      []Term // not empty; the first is the one that most likely tells callers apart
+	Where      []Term // not empty; the most selective term comes first
 	Select     value.Path
 }
 
@@ -70,7 +70,7 @@ func (m *Membership) Selected(key string, doc value.Value) []value.Value {
 	return slices.DeleteFunc(items, value.Value.IsNull)
 }
 
-// forCaller puts attributes into the terms. It returns false if one is missing or not a scalar.
+// forCaller substitutes the caller's attributes into the terms. It returns false if one is missing or not a scalar.
 func (m Membership) forCaller(attributes value.Value) (Membership, bool) {
 	m.Where = slices.Clone(m.Where)
 	for i := range m.Where {
@@ -117,12 +117,12 @@ func (p *parser) membership(v value.Value) (Membership, value.Value) {
 				return v
 			})
 		case name != "collection" && name != "select":
-			return p.unknown(name, []string{"collection", "where", "select"})
+			return p.failUnknown(name, []string{"collection", "where", "select"})
 		case v.Kind() != value.KindString:
-			return p.fail("a name is wanted, not %s", kind(v))
+			return p.fail("a name is wanted, not %s", describeKind(v))
 		case name == "select":
 			m.Select = p.membershipPath(v.Str())
-		case system(v.Str()) || v.Str() == wildcard:
+		case isSystemCollection(v.Str()) || v.Str() == wildcard:
 			return p.fail("name one of your own collections")
 		default:
 			m.Collection = v.Str()
@@ -153,7 +153,7 @@ func (p *parser) term(field string, v value.Value) Term {
 	t := Term{Field: field, Path: p.membershipPath(field), Expand: strings.HasSuffix(field, "[*]"), Value: v}
 	switch {
 	case !isScalar(v):
-		p.fail(`an attribute such as "@user", a string, a number or a boolean is wanted, not %s`, kind(v))
+		p.fail(`an attribute such as "@user", a string, a number or a boolean is wanted, not %s`, describeKind(v))
 	case field == "_id":
 		p.fail(`compare "_key" instead`)
 	case v.Kind() == value.KindString && strings.HasPrefix(v.Str(), "@"):
@@ -179,8 +179,8 @@ func (p *parser) membershipPath(field string) value.Path {
 // HasMemberships reports whether the role has the member "memberships", which versions below feature.Applications cannot read.
 func (r *Role) HasMemberships() bool { return r.memberships != nil }
 
-// uses reports whether a condition or a topic pattern names an attribute.
-func (r *Role) uses(attribute string) bool {
+// usesAttribute reports whether a condition or a topic pattern names an attribute.
+func (r *Role) usesAttribute(attribute string) bool {
 	for _, c := range r.rows {
 		if slices.Contains(c.Attributes(), attribute) {
 			return true
@@ -189,7 +189,7 @@ func (r *Role) uses(attribute string) bool {
 	return slices.ContainsFunc(r.topics, func(t topicRule) bool { return strings.Contains("/"+t.pattern+"/", "/@"+attribute+"/") })
 }
 
-// withMemberships returns the attributes as this role sees them. A membership hides the attribute of its name even if it has no value.
+// withMemberships returns the attributes as this role sees them. A membership shadows the attribute of the same name even if it has no value.
 func (r *Role) withMemberships(attributes value.Value, values map[string]value.Value) value.Value {
 	for name, m := range r.memberships {
 		attributes = attributes.With(name, values[m.ID])
@@ -226,9 +226,9 @@ func (r *Role) filtersOf(c *predicate.Condition) []predicate.Part {
 
 func (r *Role) reviewMemberships(out *Review, catalog Catalog) {
 	for _, name := range slices.Sorted(maps.Keys(r.memberships)) {
-		m, place := r.memberships[name], "memberships."+name
-		if !r.uses(name) {
-			out.warn("%s: no condition or topic pattern of this role uses @%s", place, name)
+		m, entryPath := r.memberships[name], "memberships."+name
+		if !r.usesAttribute(name) {
+			out.warn("%s: no condition or topic pattern of this role uses @%s", entryPath, name)
 		}
 		paths := []value.Path{m.Select}
 		for _, t := range m.Where {
@@ -236,19 +236,19 @@ func (r *Role) reviewMemberships(out *Review, catalog Catalog) {
 		}
 		paths = slices.DeleteFunc(paths, func(path value.Path) bool { return path[0] == "_key" || path[0] == "_id" })
 		if r.mayChange(m.Collection, paths) {
-			out.warn("%s: holders may write %q, and so may be able to choose their own @%s; let a function write it", place, m.Collection, name)
+			out.warn("%s: holders may write %q, and so may be able to choose their own @%s; let a function write it", entryPath, m.Collection, name)
 		}
 		if !slices.Contains(catalog.Collections, m.Collection) {
 			out.warnUnlessStrict(catalog, "%s: the fabric has no collection %q, so rules with @%s allow nothing%s",
-				place, m.Collection, name, suggestion(m.Collection, catalog.Collections))
+				entryPath, m.Collection, name, suggestion(m.Collection, catalog.Collections))
 			continue
 		}
 		if err := catalog.CheckMembership(&m); err != nil {
-			out.defect("%s: %v", place, err)
+			out.addDefect("%s: %v", entryPath, err)
 		}
 		missing, sample := catalog.MissingFields(m.Collection, paths)
 		for _, path := range missing {
-			out.warn("%s: no document of %q has the field %q (%d checked); check its spelling", place, m.Collection, path.String(), sample)
+			out.warn("%s: no document of %q has the field %q (%d checked); check its spelling", entryPath, m.Collection, path.String(), sample)
 		}
 	}
 }
@@ -256,5 +256,5 @@ func (r *Role) reviewMemberships(out *Review, catalog Catalog) {
 // mayChange reports whether the role lets its holders write one of some fields or, without fields, insert a document.
 func (r *Role) mayChange(collection string, paths []value.Path) bool {
 	change := entryFor(r.fields, collection).change
-	return r.right(collection).Has(Write) && (change == nil || len(paths) == 0 || slices.ContainsFunc(paths, maskOf(change).touches))
+	return r.collectionRight(collection).Has(Write) && (change == nil || len(paths) == 0 || slices.ContainsFunc(paths, maskOf(change).overlaps))
 }

@@ -6,7 +6,7 @@ func (r *Rights) Nothing() bool {
 	if r == nil {
 		return false
 	}
-	granted := r.fabric | r.worker | r.other.right | r.system.right
+	granted := r.fabric | r.defaultWorker | r.defaultUser.right | r.defaultSystem.right
 	for _, c := range r.collections {
 		granted |= c.right
 	}

@@ -18,25 +18,25 @@ type Operations map[string][]string
 func (o Operations) Expand(r Role) Role {
 	named := r.deny
 	for _, name := range named {
-		r.deny = slices.Concat(r.deny, o.covered(name))
+		r.deny = slices.Concat(r.deny, o.deniedBy(name))
 	}
 	return r
 }
 
-// covered lists what an entry of "deny" denies. An unknown name in a stored role denies all operations that it resembles.
-func (o Operations) covered(name string) []string {
+// deniedBy lists what an entry of "deny" denies. An unknown name in a stored role denies all operations that it resembles.
+func (o Operations) deniedBy(name string) []string {
 	list, known := o[name]
 	if known {
 		return list
 	}
-	for _, id := range o.resembling(name) {
+	for _, id := range o.similarNames(name) {
 		list = append(list, o[id]...)
 	}
 	return list
 }
 
-// resembling lists the operation with the nearest name or, without one, those whose names contain the word.
-func (o Operations) resembling(name string) []string {
+// similarNames lists the operation with the nearest name or, without one, those whose names contain the word.
+func (o Operations) similarNames(name string) []string {
 	ids := slices.Sorted(maps.Keys(o))
 	if near := parse.Nearest(name, ids); near != "" {
 		return []string{near}
@@ -50,17 +50,17 @@ func (o Operations) review(out *Review, deny []string) {
 		switch {
 		case o == nil:
 		case known && len(list) == 0:
-			out.defect("operations.deny: %q needs no credential, so no role can deny it", name)
+			out.addDefect("operations.deny: %q needs no credential, so no role can deny it", name)
 		case known:
-		case len(o.resembling(name)) > 0:
-			out.defect(`operations.deny: there is no operation %q; did you mean "%s"?`, name, strings.Join(o.resembling(name), `" or "`))
+		case len(o.similarNames(name)) > 0:
+			out.addDefect(`operations.deny: there is no operation %q; did you mean "%s"?`, name, strings.Join(o.similarNames(name), `" or "`))
 		default:
-			out.defect("operations.deny: there is no operation %q; use a name from the reference of operations", name)
+			out.addDefect("operations.deny: there is no operation %q; use a name from the reference of operations", name)
 		}
 		if strings.HasSuffix(strings.TrimSuffix(name, "s"), "Document") && known && !slices.Contains(deny, "runQuery") {
 			out.warn(`operations.deny: queries and transactions can still do what %q does; deny "runQuery", "runScript" and "writeAtomically" too, or take the right away`, name)
 		}
-		for _, id := range o.covered(name) {
+		for _, id := range o.deniedBy(name) {
 			if !slices.Contains(deny, id) && !slices.Contains(out.Denied, id) {
 				out.Denied = append(out.Denied, id)
 			}

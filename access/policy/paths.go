@@ -41,49 +41,50 @@ func readFieldPath(text string, literal value.Path) fieldPath {
 	return f
 }
 
-// hidden parses the fields of "hide". Paths pass through arrays, so it drops [*], also from
+// parseHide parses the fields of "hide". Paths pass through arrays, so it drops [*], also from
 // the stored text, which lets earlier versions hide the field too. A path that cannot be
 // honoured is a defect and hides more than it names. The literal paths go into f, and the
 // paths derived from brackets and wildcards are returned.
-func (p *parser) hidden(v value.Value, f *fields) (derived []value.Path, stored value.Value) {
+func (p *parser) parseHide(v value.Value, f *fieldRules) (derived []value.Path, stored value.Value) {
 	systemFields := []string{"_key", "_id", "_rev", "_from", "_to"}
 	literals, v := p.paths(v, systemFields...)
 	texts := slices.Clone(v.Items())
 	for i, literal := range literals {
 		text := texts[i].Str()
-		read := readFieldPath(text, literal)
+		parsed := readFieldPath(text, literal)
 		f.hide = append(f.hide, literal)
 		switch {
-		case read.wildcard || len(read.path) == 0:
-			f.defect(p, "%q has a wildcard, which a role cannot match; name each field, or the object that holds them", text)
-		case read.selects:
-			f.defect(p, "%q picks elements of an array, but a field is hidden in all of them or in none; write %q", text, read.path.String())
-		case read.expands && slices.Contains(systemFields, read.path[0]):
-			f.defect(p, "%q belongs to the document itself and is not allowed here", read.path[0])
-		case read.expands:
-			texts[i] = value.String(read.path.String())
+		case parsed.wildcard || len(parsed.path) == 0:
+			f.addDefect(p, "%q has a wildcard, which a role cannot match; name each field, or the object that holds them", text)
+		case parsed.selects:
+			f.addDefect(p, "%q picks elements of an array, but a field is hidden in all of them or in none; write %q", text, parsed.path.String())
+		case parsed.expands && slices.Contains(systemFields, parsed.path[0]):
+			f.addDefect(p, "%q belongs to the document itself and is not allowed here", parsed.path[0])
+		case parsed.expands:
+			texts[i] = value.String(parsed.path.String())
 		}
-		if len(read.path) == 0 {
+		if len(parsed.path) == 0 {
 			f.hidesAll = true
-		} else if !read.path.Equal(literal) {
-			derived = append(derived, read.path)
+		} else if !parsed.path.Equal(literal) {
+			derived = append(derived, parsed.path)
 		}
 	}
 	return derived, value.Array(texts...)
 }
 
-// changeable reads the fields of "change". A path with brackets or a wildcard is a defect: it allows no change.
-func (p *parser) changeable(v value.Value, f *fields) value.Value {
+// parseChange reads the fields of "change". A path with brackets or a wildcard is a defect: it allows no change.
+func (p *parser) parseChange(v value.Value, f *fieldRules) value.Value {
 	f.change, v = p.paths(v, "_key", "_id", "_rev")
 	for i, literal := range f.change {
 		text := v.Items()[i].Str()
 		if read := readFieldPath(text, literal); read.expands || read.wildcard {
-			f.defect(p, "%q has brackets or a wildcard; name a field, or a whole array", text)
+			f.addDefect(p, "%q has brackets or a wildcard; name a field, or a whole array", text)
 		}
 	}
 	return v
 }
 
-func (f *fields) defect(p *parser, format string, args ...any) {
+// addDefect records a restriction that cannot work as written. Unlike a parse error, it does not keep a stored role from loading.
+func (f *fieldRules) addDefect(p *parser, format string, args ...any) {
 	f.defects = append(f.defects, p.path+": "+fmt.Sprintf(format, args...))
 }

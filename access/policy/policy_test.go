@@ -110,11 +110,11 @@ func TestRightsOfCollectionsAndWorkers(t *testing.T) {
 	if r.Worker("report") != run || r.Worker("other") != read|run || r.Fabric() != read {
 		t.Errorf("workers %q %q, fabric %q", r.Worker("report"), r.Worker("other"), r.Fabric())
 	}
-	if r.Operation("exportCollection") || !r.Operation("listCollections") {
+	if r.AllowsOperation("exportCollection") || !r.AllowsOperation("listCollections") {
 		t.Error("denied operations are allowed, or others are not")
 	}
 	var every *policy.Rights
-	if c := every.Collection("x"); !c.Whole() || !c.Right().Has(admin) || !every.Operation("x") || every.Fingerprint() != "" || !every.Worker("x").Has(run) {
+	if c := every.Collection("x"); !c.Whole() || !c.Right().Has(admin) || !every.AllowsOperation("x") || every.Fingerprint() != "" || !every.Worker("x").Has(run) {
 		t.Error("nil rights do not allow everything")
 	}
 }
@@ -282,7 +282,7 @@ func TestFieldsStayHiddenWhenNoDocumentIsVisible(t *testing.T) {
 		`{` + hide + `,"memberships":{"teams":{"collection":"members","where":{"user":"@user"},"select":"team"}}}`,
 		`{"fields":{"staff":{"hide":["salary","*"]}}}`,
 	} {
-		for _, r := range []*policy.Rights{rights(t, role), rights(t, role).Limited(limit)} {
+		for _, r := range []*policy.Rights{rights(t, role), rights(t, role).WithLimit(limit)} {
 			if c := r.Collection("staff"); !c.SeesNothing() || !c.Hides(value.Path{"salary"}) {
 				t.Errorf("%s reveals the field", role)
 			}

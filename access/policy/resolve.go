@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Source supplies the memberships of one caller. It must be safe for concurrent use.
+// Source supplies the memberships of one caller: the attributes that its roles look up in collections. It must be safe for concurrent use.
 type Source interface {
 	// Current returns memberships that are at least as new as everything that was read from the fabric before the call.
 	Current() (*Resolved, error)
@@ -18,8 +18,8 @@ type Source interface {
 	Watch(ctx context.Context) (context.Context, context.CancelFunc)
 }
 
-// unresolved is what Resolve needs to compute rights again.
-type unresolved struct {
+// resolveInputs holds what Resolve needs to recompute rights.
+type resolveInputs struct {
 	roles       []Role
 	attributes  value.Value
 	memberships []Membership // with the caller's attributes, sorted by ID
@@ -30,18 +30,18 @@ type unresolved struct {
 type Resolved struct {
 	rights  *Rights
 	streams *Resolved         // for Rights.streams
-	digests map[string]string // of the values, by ID
+	digests map[string]string // the hash of each membership's value, by ID
 	shape   string            // the IDs that have values
-	digest  string            // of all values
+	digest  string            // the concatenation of digests
 	topics  string            // a digest of the topic grants
 }
 
-// unresolvedOf returns nil if the caller has no membership to look up.
-func unresolvedOf(roles []Role, attributes value.Value) *unresolved {
+// newResolveInputs returns nil if the caller has no membership to look up.
+func newResolveInputs(roles []Role, attributes value.Value) *resolveInputs {
 	byID := map[string]Membership{}
 	for i := range roles {
 		for name, m := range roles[i].memberships {
-			if own, ok := m.forCaller(attributes); ok && roles[i].uses(name) {
+			if own, ok := m.forCaller(attributes); ok && roles[i].usesAttribute(name) {
 				byID[m.ID] = own
 			}
 		}
@@ -49,7 +49,7 @@ func unresolvedOf(roles []Role, attributes value.Value) *unresolved {
 	if len(byID) == 0 {
 		return nil
 	}
-	u := &unresolved{roles: roles, attributes: attributes.Clone()}
+	u := &resolveInputs{roles: roles, attributes: attributes.Clone()}
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		u.memberships = append(u.memberships, byID[id])
 		u.key += " " + id
@@ -66,7 +66,7 @@ func unresolvedOf(roles []Role, attributes value.Value) *unresolved {
 func topicAttributes(roles []Role, attributes value.Value) string {
 	var used []value.Member
 	for _, m := range attributes.Members() {
-		if slices.ContainsFunc(roles, func(r Role) bool { return r.HasMemberships() && len(r.topics) > 0 && r.uses(m.Name) }) {
+		if slices.ContainsFunc(roles, func(r Role) bool { return r.HasMemberships() && len(r.topics) > 0 && r.usesAttribute(m.Name) }) {
 			used = append(used, m)
 		}
 	}
@@ -99,7 +99,7 @@ func (r *Rights) Resolve(values map[string]value.Value) *Resolved {
 	return out
 }
 
-// WithSource returns rights whose Current asks a source. A nil source freezes the memberships.
+// WithSource returns rights whose Current reads the memberships from s. A nil source freezes them.
 func (r *Rights) WithSource(s Source) *Rights {
 	if r.Memberships() == nil {
 		return r
@@ -119,14 +119,14 @@ func (r *Rights) Current() (*Rights, error) {
 	if err != nil || r.resolved != nil && resolved.digest == r.resolved.digest {
 		return r, err
 	}
-	return r.with(resolved), nil
+	return r.withResolved(resolved), nil
 }
 
-func (r *Rights) with(resolved *Resolved) *Rights {
+func (r *Rights) withResolved(resolved *Resolved) *Rights {
 	out := *r
 	out.resolved, out.parameters, out.topics = resolved, resolved.rights.parameters, resolved.rights.topics
 	if r.streams != nil {
-		out.streams = r.streams.with(resolved.streams)
+		out.streams = r.streams.withResolved(resolved.streams)
 	}
 	return &out
 }

@@ -47,7 +47,7 @@ func (r *Role) Review(catalog Catalog) Review {
 		if name != wildcard && !slices.Contains(catalog.Workers, name) {
 			out.warn("workers.%s: the fabric has no query worker, function or pipeline of this name%s", name, suggestion(name, catalog.Workers))
 		}
-		if r.fabric.Has(Admin) && r.workers[name] != all {
+		if r.fabric.Has(Admin) && r.workers[name] != allRights {
 			out.warn(`workers.%s: this restricts nothing, because the right "admin" to the fabric covers everything in it`, name)
 		}
 	}
@@ -61,14 +61,14 @@ func (out *Review) warn(format string, args ...any) {
 	out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (out *Review) defect(format string, args ...any) {
+func (out *Review) addDefect(format string, args ...any) {
 	out.Defects = append(out.Defects, fmt.Sprintf(format, args...))
 }
 
 // warnUnlessStrict reports a defect in a strict review, and a warning otherwise.
 func (out *Review) warnUnlessStrict(catalog Catalog, format string, args ...any) {
 	if catalog.Strict {
-		out.defect(format, args...)
+		out.addDefect(format, args...)
 	} else {
 		out.warn(format, args...)
 	}
@@ -81,8 +81,8 @@ func suggestion(name string, known []string) string {
 	return ""
 }
 
-// place returns the path of the role's entry for a collection, such as "rows.orders".
-func (r *Role) place(collection string) string {
+// entryPath returns the path of the role's entry for a collection, such as "rows.orders".
+func (r *Role) entryPath(collection string) string {
 	if r.rows[collection] != nil {
 		return "rows." + collection
 	}
@@ -93,22 +93,22 @@ func (r *Role) place(collection string) string {
 }
 
 func (r *Role) reviewCollection(out *Review, name string, catalog Catalog) {
-	place := r.place(name)
+	entryPath := r.entryPath(name)
 	right, named := r.collections[name]
 	if publisher, ok := rows.PublisherOf(name); ok {
-		if r.hasRestriction(name) || !right.Has(Read) && r.right(publisher).Has(Read) {
-			out.defect("%s: the stream of a collection's changes has the rights of that collection; restrict %q", place, publisher)
-		} else if !r.right(publisher).Has(Read) && right != 0 {
-			out.warn("%s: the stream of a collection's changes has the rights of that collection; grant %q", place, publisher)
+		if r.hasRestriction(name) || !right.Has(Read) && r.collectionRight(publisher).Has(Read) {
+			out.addDefect("%s: the stream of a collection's changes has the rights of that collection; restrict %q", entryPath, publisher)
+		} else if !r.collectionRight(publisher).Has(Read) && right != 0 {
+			out.warn("%s: the stream of a collection's changes has the rights of that collection; grant %q", entryPath, publisher)
 		}
 		return
 	}
-	if r.implies(name) {
+	if r.impliesRead(name) {
 		out.Readable = append(out.Readable, name)
 		out.warnUnlessStrict(catalog, `%s: this entry alone grants read access to %s; name the right under "collections" to confirm it, or [] for none`,
-			place, described(name))
+			entryPath, describeCollection(name))
 	}
-	if named && r.fabric.Has(Admin) && right != all {
+	if named && r.fabric.Has(Admin) && right != allRights {
 		out.warn(`collections.%s: this restricts nothing, because the right "admin" to the fabric covers everything in it`, name)
 	}
 	if name == wildcard {
@@ -117,48 +117,48 @@ func (r *Role) reviewCollection(out *Review, name string, catalog Catalog) {
 	r.reviewOverride(out, name)
 	if slices.Contains(catalog.Collections, name) {
 		r.reviewFields(out, name, catalog)
-	} else if intended := r.intended(name, catalog.Collections); intended != "" {
-		out.defect(`%s: the fabric has no such collection, and this would leave %q unrestricted; did you mean %[2]q? If not, name %q under "collections" too`, place, intended, name)
-	} else if !system(name) {
-		out.warn("%s: the fabric has no collection or stream of this name%s", place, suggestion(name, catalog.Collections))
+	} else if intended := r.intendedCollection(name, catalog.Collections); intended != "" {
+		out.addDefect(`%s: the fabric has no such collection, and this would leave %q unrestricted; did you mean %[2]q? If not, name %q under "collections" too`, entryPath, intended, name)
+	} else if !isSystemCollection(name) {
+		out.warn("%s: the fabric has no collection or stream of this name%s", entryPath, suggestion(name, catalog.Collections))
 	}
 }
 
-func described(collection string) string {
+func describeCollection(collection string) string {
 	if collection == wildcard {
 		return "all collections"
 	}
 	return fmt.Sprintf("%q", collection)
 }
 
-// implies reports whether a collection is readable only because "fields" or "rows" names it.
-func (r *Role) implies(collection string) bool {
+// impliesRead reports whether a collection is readable only because "fields" or "rows" names it.
+func (r *Role) impliesRead(collection string) bool {
 	_, fabric := r.text.Get("fabric")
 	_, named := r.collections[collection]
 	_, hasWildcard := r.collections[wildcard]
-	return r.hasRestriction(collection) && !fabric && !named && (!hasWildcard || system(collection))
+	return r.hasRestriction(collection) && !fabric && !named && (!hasWildcard || isSystemCollection(collection))
 }
 
 // reviewOverride warns when the entry of a collection shows fields that the entry "*" hides.
 func (r *Role) reviewOverride(out *Review, name string) {
 	own, ok := r.fields[name]
 	for _, path := range r.fields[wildcard].hide {
-		if ok && !system(name) && !slices.ContainsFunc(own.hide, path.HasPrefix) {
+		if ok && !isSystemCollection(name) && !slices.ContainsFunc(own.hide, path.HasPrefix) {
 			out.warn(`fields.%s: this entry replaces that of "*", so %q is not hidden here; add it to "hide"`, name, path.String())
 		}
 	}
 }
 
 func (r *Role) reviewFields(out *Review, name string, catalog Catalog) {
-	var deciding []value.Path
+	var conditionFields []value.Path
 	if c := r.rows[name]; c != nil {
-		deciding = c.Fields()
+		conditionFields = c.Fields()
 	}
 	f := r.fields[name]
 	for _, part := range []struct {
-		place string
-		paths []value.Path
-	}{{"fields." + name + ".hide", f.hide}, {"fields." + name + ".change", f.change}, {"rows." + name, deciding}} {
+		entryPath string
+		paths     []value.Path
+	}{{"fields." + name + ".hide", f.hide}, {"fields." + name + ".change", f.change}, {"rows." + name, conditionFields}} {
 		paths := slices.DeleteFunc(slices.Clone(part.paths), func(path value.Path) bool {
 			return len(path) == 0 || path[0] == "_key" || path[0] == "_id" || strings.ContainsAny(path.String(), "[*")
 		})
@@ -167,14 +167,14 @@ func (r *Role) reviewFields(out *Review, name string, catalog Catalog) {
 		}
 		missing, sample := catalog.MissingFields(name, paths)
 		for _, path := range missing {
-			out.warn("%s: no document has the field %q (%d checked); check its spelling", part.place, path.String(), sample)
+			out.warn("%s: no document has the field %q (%d checked); check its spelling", part.entryPath, path.String(), sample)
 		}
 	}
 }
 
-// intended returns the collection that a restriction was probably written for: one with nearly the same name, which the role
+// intendedCollection returns the collection that a restriction was probably written for: one with nearly the same name, which the role
 // allows without such a restriction. Naming a collection under "collections" confirms its spelling.
-func (r *Role) intended(name string, existing []string) string {
+func (r *Role) intendedCollection(name string, existing []string) string {
 	if _, confirmed := r.collections[name]; confirmed {
 		return ""
 	}
@@ -182,16 +182,16 @@ func (r *Role) intended(name string, existing []string) string {
 	for _, other := range slices.Concat(slices.Sorted(maps.Keys(r.collections)), existing) {
 		_, otherFields := r.fields[other]
 		unrestricted := hasFields && !otherFields || r.rows[name] != nil && r.rows[other] == nil
-		if unrestricted && r.right(other) != 0 && similar(name, other) {
+		if unrestricted && r.collectionRight(other) != 0 && isLikelyTypo(name, other) {
 			return other
 		}
 	}
 	return ""
 }
 
-// similar reports whether one name looks like a typo of another. Names that differ only in
+// isLikelyTypo reports whether one name looks like a typo of another. Names that differ only in
 // digits count as distinct.
-func similar(a, b string) bool {
+func isLikelyTypo(a, b string) bool {
 	letters := func(r rune) rune {
 		if unicode.IsDigit(r) {
 			return -1
@@ -202,8 +202,8 @@ func similar(a, b string) bool {
 	return max(len(a)-len(b), len(b)-len(a)) <= limit && strings.Map(letters, a) != strings.Map(letters, b) && parse.Distance(a, b) <= limit
 }
 
-// unconfirmed lists the collections that a role restricts without naming them under "collections".
-func (r *Role) unconfirmed() []string {
+// unconfirmedCollections lists the collections that a role restricts without naming them under "collections".
+func (r *Role) unconfirmedCollections() []string {
 	return slices.DeleteFunc(r.namedCollections(), func(name string) bool {
 		_, named := r.collections[name]
 		return named || name == wildcard
@@ -221,7 +221,7 @@ func (r *Rights) WithoutMisspelt(exists func(collection string) bool, collection
 		if exists(u.collection) {
 			continue
 		}
-		if intended := u.role.intended(u.collection, collections()); intended != "" {
+		if intended := u.role.intendedCollection(u.collection, collections()); intended != "" {
 			withdrawn = append(withdrawn, intended)
 		}
 	}

@@ -12,32 +12,32 @@ import (
 
 // Rights holds what a caller may do in one fabric. Nil allows everything.
 type Rights struct {
-	fabric       Right
-	collections  map[string]*Collection
-	other        *Collection // user collections that no role names
-	system       *Collection // system collections that no role names
-	workers      map[string]Right
-	worker       Right           // to the workers that no role names
-	denied       map[string]bool // by operation ID
-	unconfirmed  []restriction   // restrictions whose collection may be misspelt
-	attributes   value.Value
-	parameters   value.Value // the attributes under their names as bind parameters
-	shape        string
-	fingerprint  string
-	limit        *Limit                 // may be nil
-	streams      *Rights                // nil if streams have the rights of collections
-	isStream     func(name string) bool // nil without streams
-	topics       []topicGrant
-	topicStreams *topicStreams // nil unless the caller is an MQTT client with patterns
-	unresolved   *unresolved   // nil without memberships
-	resolved     *Resolved     // nil until the memberships are looked up
-	source       Source        // nil if the memberships are frozen
+	fabric        Right
+	collections   map[string]*Collection
+	defaultUser   *Collection // user collections that no role names
+	defaultSystem *Collection // system collections that no role names
+	workers       map[string]Right
+	defaultWorker Right           // saved queries, functions and pipelines that no role names
+	denied        map[string]bool // by operation ID
+	unconfirmed   []restriction   // restrictions whose collection may be misspelt
+	attributes    value.Value
+	parameters    value.Value // the attributes under their names as bind parameters
+	shape         string
+	fingerprint   string
+	limit         *Limit                 // may be nil
+	streams       *Rights                // nil if streams have the rights of collections
+	isStream      func(name string) bool // nil without streams
+	topics        []topicGrant
+	topicStreams  *topicStreams  // nil unless the caller is an MQTT client with patterns
+	unresolved    *resolveInputs // nil without memberships
+	resolved      *Resolved      // nil until the memberships are looked up
+	source        Source         // nil if the memberships are frozen
 }
 
 // Make combines a caller's roles. attributes is the object that row conditions read.
 func Make(roles []Role, attributes value.Value) (*Rights, error) {
 	r := build(roles, attributes, nil)
-	r.unresolved = unresolvedOf(roles, attributes)
+	r.unresolved = newResolveInputs(roles, attributes)
 	r.computeDigests(roles)
 	return r, nil
 }
@@ -49,11 +49,11 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 	for i := range roles {
 		role := &roles[i]
 		r.fabric |= role.fabric
-		r.worker |= role.worker(wildcard)
+		r.defaultWorker |= role.workerRight(wildcard)
 		for _, name := range role.namedCollections() {
 			r.collections[name] = nil
 		}
-		for _, name := range role.unconfirmed() {
+		for _, name := range role.unconfirmedCollections() {
 			r.unconfirmed = append(r.unconfirmed, restriction{role, name})
 		}
 		for name := range role.workers {
@@ -64,7 +64,7 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 		}
 		for _, c := range role.rows {
 			for _, name := range c.Attributes() {
-				if _, hidden := role.memberships[name]; !hidden {
+				if _, shadowed := role.memberships[name]; !shadowed {
 					usedAttributes[name] = true
 				}
 			}
@@ -85,10 +85,10 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 	for name := range r.collections {
 		r.collections[name] = combine(roles, name, r.attributes, memberships)
 	}
-	r.other, r.system = combine(roles, wildcard, r.attributes, memberships), combine(roles, "_", r.attributes, memberships)
+	r.defaultUser, r.defaultSystem = combine(roles, wildcard, r.attributes, memberships), combine(roles, "_", r.attributes, memberships)
 	for name := range r.workers {
 		for i := range roles {
-			r.workers[name] |= roles[i].worker(name)
+			r.workers[name] |= roles[i].workerRight(name)
 		}
 	}
 	r.topics = bindTopics(roles, attributes, memberships)
@@ -120,13 +120,13 @@ func (r *Rights) computeDigests(roles []Role) {
 // Fabric returns the rights to the fabric itself.
 func (r *Rights) Fabric() Right {
 	if r == nil {
-		return all
+		return allRights
 	}
 	return r.fabric
 }
 
 // unrestricted allows every action on a collection.
-var unrestricted = &Collection{right: all, seesAll: true, changesAll: true}
+var unrestricted = &Collection{right: allRights, seesAll: true, changesAll: true}
 
 // Collection returns the rights to a collection, and is never nil. A stream of changes has
 // the rights of its collection, because it shows the same documents.
@@ -160,16 +160,16 @@ func (r *Rights) byName(name string) *Collection {
 // Worker returns the rights to a saved query, function or pipeline.
 func (r *Rights) Worker(name string) Right {
 	if r == nil {
-		return all
+		return allRights
 	}
 	if right, ok := r.workers[name]; ok {
 		return right
 	}
-	return r.worker
+	return r.defaultWorker
 }
 
-// Operation reports whether a public operation is allowed, that is, no role denies it.
-func (r *Rights) Operation(id string) bool { return r == nil || !r.denied[id] }
+// AllowsOperation reports whether a public operation is allowed, that is, no role denies it.
+func (r *Rights) AllowsOperation(id string) bool { return r == nil || !r.denied[id] }
 
 // Parameters returns the caller's attributes that conditions use, named as in Filters.
 func (r *Rights) Parameters() value.Value {
@@ -209,10 +209,10 @@ func (r *Rights) Shape() string {
 	return r.shape
 }
 
-// worker returns the rights that a role gives to a saved query, function or pipeline.
-func (r *Role) worker(name string) Right {
+// workerRight returns the rights that a role gives to a saved query, function or pipeline.
+func (r *Role) workerRight(name string) Right {
 	if r.fabric.Has(Admin) {
-		return all
+		return allRights
 	}
 	if right, ok := r.workers[name]; ok {
 		return right
@@ -231,13 +231,13 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 	c := &Collection{}
 	var hiddenByAny *mask
 	for i := range roles {
-		right := roles[i].right(name)
+		right := roles[i].collectionRight(name)
 		c.right |= right
 		if right&(Read|Write) == 0 {
 			continue
 		}
 		f := entryFor(roles[i].fields, name)
-		g := &grant{hidden: maskOf(f.hide), change: f.change}
+		g := &grant{hidden: maskOf(f.hide), writable: f.change}
 		if right.Has(Read) {
 			hiddenByAny = union(hiddenByAny, g.hidden)
 		}
@@ -247,7 +247,7 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 			if !ok {
 				continue
 			}
-			g.when, g.filters = bound, roles[i].filtersOf(condition)
+			g.condition, g.filters = bound, roles[i].filtersOf(condition)
 		}
 		if f.hidesAll {
 			continue
@@ -259,8 +259,8 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 			c.writes = append(c.writes, g)
 		}
 	}
-	c.seesAll = slices.ContainsFunc(c.reads, func(g *grant) bool { return g.when == nil && g.hidden == nil })
-	c.changesAll = slices.ContainsFunc(c.writes, func(g *grant) bool { return g.when == nil && g.hidden == nil && g.change == nil })
+	c.seesAll = slices.ContainsFunc(c.reads, func(g *grant) bool { return g.condition == nil && g.hidden == nil })
+	c.changesAll = slices.ContainsFunc(c.writes, func(g *grant) bool { return g.condition == nil && g.hidden == nil && g.writable == nil })
 	c.computeEverHidden()
 	if c.reads == nil { // a caller who sees no document must not learn the names of hidden fields either
 		c.everHidden = hiddenByAny
@@ -270,8 +270,8 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 
 // grant is one role's access to a collection.
 type grant struct {
-	when    *predicate.Bound // nil matches every document
-	filters []predicate.Part // the parts of when, for queries
-	hidden  *mask            // nil hides nothing
-	change  []value.Path     // nil allows every field
+	condition *predicate.Bound // nil matches every document
+	filters   []predicate.Part // the parts of condition, for queries
+	hidden    *mask            // nil hides nothing
+	writable  []value.Path     // nil allows every field
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Right is a set of rights to a fabric, a collection or a worker.
+// Right is a set of rights to a fabric, a collection or a worker (a saved query, function or pipeline).
 type Right uint8
 
 // The rights. Admin implies all others, which are independent.
@@ -18,8 +18,8 @@ const (
 	Read Right = 1 << iota
 	Write
 	Admin
-	Run // workers only
-	all = Read | Write | Admin | Run
+	Run       // workers only
+	allRights = Read | Write | Admin | Run
 )
 
 // Has reports whether r includes all the given rights.
@@ -47,15 +47,15 @@ type Role struct {
 	text                 value.Value // the canonical form that Value returns
 	fabric               Right
 	collections, workers map[string]Right
-	fields               map[string]fields
+	fields               map[string]fieldRules
 	rows                 map[string]*predicate.Condition
 	memberships          map[string]Membership
 	topics               []topicRule
 	deny                 []string // the IDs of denied operations
 }
 
-// fields holds a role's restrictions on the fields of a collection.
-type fields struct {
+// fieldRules holds a role's restrictions on the fields of a collection.
+type fieldRules struct {
 	hide   []value.Path
 	change []value.Path // nil allows every field
 	// defects describe paths that cannot work as written. They are not parse errors, because
@@ -93,9 +93,9 @@ func ParseRole(v value.Value) (Role, error) {
 		case "fabric":
 			r.fabric, v = p.rights(v, rightNames()[:3])
 		case "collections":
-			r.collections, v = p.rightsOf(v, rightNames()[:3])
+			r.collections, v = p.rightsByName(v, rightNames()[:3])
 		case "workers":
-			r.workers, v = p.rightsOf(v, rightNames())
+			r.workers, v = p.rightsByName(v, rightNames())
 		case "fields":
 			r.fields, v = p.fields(v)
 		case "rows":
@@ -107,13 +107,13 @@ func ParseRole(v value.Value) (Role, error) {
 		case "operations":
 			v = p.object(v, `an object such as {"deny": ["exportCollection"]}`, func(p parser, name string, v value.Value) value.Value {
 				if name != "deny" {
-					return p.unknown(name, []string{"deny"})
+					return p.failUnknown(name, []string{"deny"})
 				}
-				r.deny, v = p.texts(v, "an array of operations")
+				r.deny, v = p.stringList(v, "an array of operations")
 				return v
 			})
 		default:
-			return p.unknown(name, []string{"fabric", "collections", "workers", "fields", "rows", "memberships", "topics", "operations"})
+			return p.failUnknown(name, []string{"fabric", "collections", "workers", "fields", "rows", "memberships", "topics", "operations"})
 		}
 		return v
 	})
@@ -130,28 +130,28 @@ func (r *Role) hasRestriction(collection string) bool {
 	return hasFieldRules || r.rows[collection] != nil
 }
 
-// system reports whether a collection is a system collection.
-func system(collection string) bool { return strings.HasPrefix(collection, "_") }
+// isSystemCollection reports whether a collection is a system collection.
+func isSystemCollection(collection string) bool { return strings.HasPrefix(collection, "_") }
 
-// right returns the role's rights to a collection. Callers pass "_" to ask about the system
+// collectionRight returns the role's rights to a collection. Callers pass "_" to ask about the system
 // collections that the role does not name.
-func (r *Role) right(collection string) Right {
+func (r *Role) collectionRight(collection string) Right {
 	if r.fabric.Has(Admin) {
-		return all
+		return allRights
 	}
 	if right, ok := r.collections[collection]; ok {
 		return right
 	}
-	if right, ok := r.collections[wildcard]; ok && !system(collection) {
+	if right, ok := r.collections[wildcard]; ok && !isSystemCollection(collection) {
 		return right
 	}
 	if _, ok := r.text.Get("fabric"); ok {
-		if system(collection) {
+		if isSystemCollection(collection) {
 			return r.fabric & Read
 		}
 		return r.fabric
 	}
-	if r.hasRestriction(collection) || !system(collection) && r.hasRestriction(wildcard) {
+	if r.hasRestriction(collection) || !isSystemCollection(collection) && r.hasRestriction(wildcard) {
 		return Read
 	}
 	return 0
@@ -161,7 +161,7 @@ func (r *Role) right(collection string) Right {
 // wildcard does not match system collections.
 func entryFor[T any](entries map[string]T, collection string) T {
 	entry, ok := entries[collection]
-	if !ok && !system(collection) {
+	if !ok && !isSystemCollection(collection) {
 		return entries[wildcard]
 	}
 	return entry
@@ -203,7 +203,7 @@ func (p *parser) fail(format string, args ...any) value.Value {
 	return value.Null()
 }
 
-func (p *parser) unknown(name string, known []string) value.Value {
+func (p *parser) failUnknown(name string, known []string) value.Value {
 	if near := parse.Nearest(name, known); near != "" {
 		return p.fail("this member is not known; did you mean %q?", near)
 	}
@@ -216,7 +216,7 @@ func (p *parser) object(v value.Value, want string, member func(p parser, name s
 		p.firstErr = new(error)
 	}
 	if v.Kind() != value.KindObject {
-		return p.fail("%s is wanted, not %s", want, kind(v))
+		return p.fail("%s is wanted, not %s", want, describeKind(v))
 	}
 	out := make([]value.Member, 0, v.Len())
 	for _, m := range v.Members() {
@@ -235,7 +235,7 @@ func (p *parser) object(v value.Value, want string, member func(p parser, name s
 	return value.Object(out...)
 }
 
-func kind(v value.Value) string {
+func describeKind(v value.Value) string {
 	switch v.Kind() {
 	case value.KindNull:
 		return "null"
@@ -245,8 +245,8 @@ func kind(v value.Value) string {
 	return "a " + v.Kind().String()
 }
 
-// texts parses an array of strings. A single string counts as an array of one.
-func (p *parser) texts(v value.Value, want string) ([]string, value.Value) {
+// stringList parses an array of strings. A single string counts as an array of one.
+func (p *parser) stringList(v value.Value, want string) ([]string, value.Value) {
 	items := []value.Value{v}
 	if v.Kind() == value.KindArray {
 		items = v.Items()
@@ -254,7 +254,7 @@ func (p *parser) texts(v value.Value, want string) ([]string, value.Value) {
 	out := make([]string, 0, len(items))
 	for _, item := range items {
 		if item.Kind() != value.KindString || item.Str() == "" {
-			return nil, p.fail("%s is wanted, not %s", want, kind(item))
+			return nil, p.fail("%s is wanted, not %s", want, describeKind(item))
 		}
 		out = append(out, strings.Clone(item.Str()))
 	}
@@ -266,7 +266,7 @@ func (p *parser) texts(v value.Value, want string) ([]string, value.Value) {
 }
 
 func (p *parser) rights(v value.Value, known []string) (Right, value.Value) {
-	list, v := p.texts(v, `an array of rights such as ["read", "write"]`)
+	list, v := p.stringList(v, `an array of rights such as ["read", "write"]`)
 	var r Right
 	for _, name := range list {
 		at := slices.Index(known, name)
@@ -280,12 +280,12 @@ func (p *parser) rights(v value.Value, known []string) (Right, value.Value) {
 		r |= 1 << at
 	}
 	if r.Has(Admin) {
-		r = all
+		r = allRights
 	}
 	return r, v
 }
 
-func (p *parser) rightsOf(v value.Value, known []string) (map[string]Right, value.Value) {
+func (p *parser) rightsByName(v value.Value, known []string) (map[string]Right, value.Value) {
 	out := map[string]Right{}
 	return out, p.object(v, `an object such as {"orders": ["read"]}`, func(p parser, name string, v value.Value) value.Value {
 		out[name], v = p.rights(v, known)
@@ -297,7 +297,7 @@ func (p *parser) rows(v value.Value) (map[string]*predicate.Condition, value.Val
 	out := map[string]*predicate.Condition{}
 	return out, p.object(v, `an object such as {"orders": "d.owner == @user"}`, func(p parser, name string, v value.Value) value.Value {
 		if v.Kind() != value.KindString {
-			return p.fail(`a condition such as "d.owner == @user" is wanted, not %s`, kind(v))
+			return p.fail(`a condition such as "d.owner == @user" is wanted, not %s`, describeKind(v))
 		}
 		c, err := predicate.NewCondition(strings.Clone(v.Str()))
 		if err != nil {
@@ -308,19 +308,19 @@ func (p *parser) rows(v value.Value) (map[string]*predicate.Condition, value.Val
 	})
 }
 
-func (p *parser) fields(v value.Value) (map[string]fields, value.Value) {
-	out := map[string]fields{}
+func (p *parser) fields(v value.Value) (map[string]fieldRules, value.Value) {
+	out := map[string]fieldRules{}
 	return out, p.object(v, `an object such as {"customers": {"hide": ["password"]}}`, func(p parser, name string, v value.Value) value.Value {
-		var f fields
+		var f fieldRules
 		var derived []value.Path
 		v = p.object(v, `an object such as {"hide": ["password"]}`, func(p parser, name string, v value.Value) value.Value {
 			switch name {
 			case "hide":
-				derived, v = p.hidden(v, &f)
+				derived, v = p.parseHide(v, &f)
 			case "change":
-				v = p.changeable(v, &f)
+				v = p.parseChange(v, &f)
 			default:
-				return p.unknown(name, []string{"hide", "change"})
+				return p.failUnknown(name, []string{"hide", "change"})
 			}
 			return v
 		})
@@ -330,7 +330,7 @@ func (p *parser) fields(v value.Value) (map[string]fields, value.Value) {
 				return p.fail(contradiction, changed)
 			}
 			if slices.ContainsFunc(derived, changed.HasPrefix) { // earlier versions stored such roles
-				f.defect(&p, contradiction, changed)
+				f.addDefect(&p, contradiction, changed)
 			}
 		}
 		f.hide = append(f.hide, derived...)
@@ -341,7 +341,7 @@ func (p *parser) fields(v value.Value) (map[string]fields, value.Value) {
 
 // paths parses field paths, and refuses those that start with a reserved name.
 func (p *parser) paths(v value.Value, reserved ...string) ([]value.Path, value.Value) {
-	list, v := p.texts(v, `an array of fields such as ["address.street"]`)
+	list, v := p.stringList(v, `an array of fields such as ["address.street"]`)
 	out := make([]value.Path, 0, len(list))
 	for _, text := range list {
 		path, err := value.ParsePath(text)

@@ -10,9 +10,9 @@ func (r *Rights) WithStreams(streams *Rights) *Rights {
 	return &out
 }
 
-// KnowingStreams lets the rights distinguish streams from collections, which share a
+// WithStreamLookup lets the rights distinguish streams from collections, which share a
 // namespace. Without it, every name counts as a collection.
-func (r *Rights) KnowingStreams(isStream func(name string) bool) *Rights {
+func (r *Rights) WithStreamLookup(isStream func(name string) bool) *Rights {
 	if r == nil || r.streams == nil {
 		return r
 	}
@@ -26,10 +26,10 @@ func (r *Rights) granted(name string) *Collection {
 	c, named := r.collections[name]
 	switch {
 	case named:
-	case system(name):
-		c = r.system
+	case isSystemCollection(name):
+		c = r.defaultSystem
 	default:
-		c = r.other
+		c = r.defaultUser
 	}
 	if c.memberships != nil && r.resolved != nil {
 		return r.resolved.rights.granted(name)

@@ -16,7 +16,7 @@ type topicRule struct {
 	right   Right // Read to subscribe, Write to publish
 }
 
-// topicGrant is a topicRule with the caller's attributes in place.
+// topicGrant is a topicRule with the caller's attributes substituted.
 type topicGrant struct {
 	levels []topicLevel
 	right  Right
@@ -36,7 +36,7 @@ func (l *topicLevel) has(text string) bool {
 // topicStreams says where patterns apply. Only the rights of MQTT clients have it.
 type topicStreams struct {
 	fallback  string                    // the stream of all topics whose first level names no other stream
-	available func(stream string) Right // the most that a pattern can give in a stream
+	available func(stream string) Right // the maximum rights that a pattern can grant in a stream
 }
 
 func (p *parser) topics(v value.Value) ([]topicRule, value.Value) {
@@ -197,7 +197,7 @@ func (r *Rights) addTopics(stream string, own *Collection) *Collection {
 
 // topicRight returns what patterns allow for at least some topics of a stream.
 func (r *Rights) topicRight(stream string) (right Right) {
-	if r.topicStreams == nil || system(stream) {
+	if r.topicStreams == nil || isSystemCollection(stream) {
 		return 0
 	}
 	for i := range r.topics {
@@ -218,15 +218,15 @@ func (r *Rights) topicRight(stream string) (right Right) {
 
 // MayPublish reports whether the caller may publish a topic to a stream, by its right to the whole stream or by a pattern.
 func (r *Rights) MayPublish(stream, topic string) bool {
-	return r == nil || r.byPattern(Write, stream, topic) || r.byName(stream).WritesAll()
+	return r == nil || r.allowedByPattern(Write, stream, topic) || r.byName(stream).WritesAll()
 }
 
 // MaySubscribe reports whether the caller may read all that a filter matches in a stream, by its right to the whole stream or by one pattern.
 func (r *Rights) MaySubscribe(stream, filter string) bool {
-	return r == nil || r.byPattern(Read, stream, filter) || r.byName(stream).Whole()
+	return r == nil || r.allowedByPattern(Read, stream, filter) || r.byName(stream).Whole()
 }
 
-func (r *Rights) byPattern(right Right, stream, filter string) bool {
+func (r *Rights) allowedByPattern(right Right, stream, filter string) bool {
 	for i := range r.topics {
 		if g := &r.topics[i]; g.right.Has(right) && g.covers(filter) {
 			return r.topicRight(stream).Has(right)
@@ -240,7 +240,7 @@ func (r *Role) reviewTopics(out *Review, fallback string) {
 	for _, rule := range r.topics {
 		levels := strings.Split(rule.pattern, "/")
 		for _, stream := range []string{levels[0], fallback} {
-			if stream != "" && !strings.ContainsAny(stream, "@+#") && r.right(stream)&rule.right != 0 {
+			if stream != "" && !strings.ContainsAny(stream, "@+#") && r.collectionRight(stream)&rule.right != 0 {
 				out.warn("topics.%s: a pattern restricts nothing, and the role has rights to all topics in the stream %q; take those away", rule.pattern, stream)
 				break
 			}

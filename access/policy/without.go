@@ -14,7 +14,7 @@ func (r *Rights) Without(collections []string) *Rights {
 	if len(collections) == 0 {
 		return r
 	}
-	out := Rights{fabric: all, other: unrestricted, system: unrestricted, worker: all, attributes: value.Object(), parameters: value.Object()}
+	out := Rights{fabric: allRights, defaultUser: unrestricted, defaultSystem: unrestricted, defaultWorker: allRights, attributes: value.Object(), parameters: value.Object()}
 	if r != nil {
 		out = *r
 	}

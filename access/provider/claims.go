@@ -75,7 +75,7 @@ func (c claims) withholds(path string) bool {
 	return path == "groups" && isTrue(c["hasgroups"])
 }
 
-// claimSources are the claims of the ID token, and then those of the UserInfo endpoint if it was asked.
+// claimSources are the claims of the ID token, followed by those of the UserInfo endpoint if it was queried.
 type claimSources []claims
 
 func (s claimSources) find(path string) any {
@@ -125,8 +125,8 @@ func (p *Provider) person(s claimSources) (out Person, err error) {
 	return out, nil
 }
 
-// groups returns the person's groups. It fails if they are unknown: no groups would remove the user's roles, and the stored roles
-// could be those of groups that the person has left.
+// groups returns the person's groups, and fails if they are unknown. Assuming none would remove the user's roles, and keeping
+// the stored roles could keep those of groups that the person has left.
 func (p *Provider) groups(s claimSources) ([]string, error) {
 	path := p.cfg.Groups
 	if path == "" {

@@ -82,7 +82,7 @@ func TestOutagesDifferFromBadTokens(t *testing.T) {
 		}
 		at.Break(c.path, 0, "")
 	}
-	if _, err := signIn(t, p, func(_ *provider.Attempt, a *provider.Answer) { a.Error = "temporarily_unavailable" }); !errors.Is(err, provider.ErrUnavailable) {
+	if _, err := signIn(t, p, func(_ *provider.Attempt, a *provider.Callback) { a.Error = "temporarily_unavailable" }); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("the provider reports its outage: %v", err)
 	}
 	if _, err := signIn(t, p, nil); err != nil {

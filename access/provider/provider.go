@@ -73,8 +73,8 @@ type Attempt struct {
 	State, Nonce, Verifier string
 }
 
-// Answer holds the parameters of the provider's redirect.
-type Answer struct {
+// Callback holds the parameters of the provider's redirect.
+type Callback struct {
 	State, Code, Error, Description string
 }
 
@@ -101,23 +101,23 @@ func (p *Provider) random() string {
 }
 
 // End exchanges the code and returns the authenticated person.
-func (p *Provider) End(ctx context.Context, a Attempt, answer Answer) (Person, error) {
-	if a.State == "" || subtle.ConstantTimeCompare([]byte(a.State), []byte(answer.State)) != 1 {
+func (p *Provider) End(ctx context.Context, a Attempt, callback Callback) (Person, error) {
+	if a.State == "" || subtle.ConstantTimeCompare([]byte(a.State), []byte(callback.State)) != 1 {
 		return Person{}, fmt.Errorf("%w: this answer belongs to no sign-in that this browser began in the last minutes; sign in again", ErrRefused)
 	}
-	switch answer.Error {
+	switch callback.Error {
 	case "":
 	case "server_error", "temporarily_unavailable":
-		return Person{}, fmt.Errorf("%w: it says %q %s", ErrUnavailable, answer.Error, answer.Description)
+		return Person{}, fmt.Errorf("%w: it says %q %s", ErrUnavailable, callback.Error, callback.Description)
 	default:
-		return Person{}, fmt.Errorf("%w: the provider says %q %s", ErrRefused, answer.Error, answer.Description)
+		return Person{}, fmt.Errorf("%w: the provider says %q %s", ErrRefused, callback.Error, callback.Description)
 	}
 	o, err := p.discover(ctx)
 	if err != nil {
 		return Person{}, err
 	}
 	ctx = oidc.ClientContext(ctx, p.http)
-	token, err := p.client(o).Exchange(ctx, answer.Code, oauth2.VerifierOption(a.Verifier))
+	token, err := p.client(o).Exchange(ctx, callback.Code, oauth2.VerifierOption(a.Verifier))
 	var refused *oauth2.RetrieveError
 	switch {
 	case errors.As(err, &refused) && !isOutage(refused.Response.StatusCode):

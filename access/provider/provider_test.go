@@ -25,7 +25,7 @@ func client(at *providertest.Provider, change func(*provider.Config)) *provider.
 }
 
 // visit is what a browser does between Begin and End.
-func visit(t *testing.T, address string) provider.Answer {
+func visit(t *testing.T, address string) provider.Callback {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil)
 	if err != nil {
@@ -41,10 +41,10 @@ func visit(t *testing.T, address string) provider.Answer {
 		t.Fatalf("the provider answers %d %v", res.StatusCode, err)
 	}
 	said := back.Query()
-	return provider.Answer{State: said.Get("state"), Code: said.Get("code")}
+	return provider.Callback{State: said.Get("state"), Code: said.Get("code")}
 }
 
-func signIn(t *testing.T, p *provider.Provider, change func(*provider.Attempt, *provider.Answer)) (provider.Person, error) {
+func signIn(t *testing.T, p *provider.Provider, change func(*provider.Attempt, *provider.Callback)) (provider.Person, error) {
 	t.Helper()
 	address, attempt, err := p.Begin(t.Context())
 	if err != nil {
@@ -82,14 +82,14 @@ func TestRefusals(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		says   map[string]any
-		change func(*provider.Attempt, *provider.Answer)
+		change func(*provider.Attempt, *provider.Callback)
 		want   string
 	}{
-		{"wrong state", nil, func(_ *provider.Attempt, a *provider.Answer) { a.State = "x" }, "belongs to no sign-in"},
-		{"no attempt", nil, func(b *provider.Attempt, a *provider.Answer) { *b, a.State = provider.Attempt{}, "" }, "belongs to no sign-in"},
+		{"wrong state", nil, func(_ *provider.Attempt, a *provider.Callback) { a.State = "x" }, "belongs to no sign-in"},
+		{"no attempt", nil, func(b *provider.Attempt, a *provider.Callback) { *b, a.State = provider.Attempt{}, "" }, "belongs to no sign-in"},
 		{"wrong nonce", map[string]any{"nonce": "x"}, nil, "for another sign-in"},
-		{"wrong verifier", nil, func(b *provider.Attempt, _ *provider.Answer) { b.Verifier = strings.Repeat("x", 43) }, "does not take the code: invalid_grant"},
-		{"the person says no", nil, func(_ *provider.Attempt, a *provider.Answer) { a.Error, a.Description = "access_denied", "not today" }, `says "access_denied" not today`},
+		{"wrong verifier", nil, func(b *provider.Attempt, _ *provider.Callback) { b.Verifier = strings.Repeat("x", 43) }, "does not take the code: invalid_grant"},
+		{"the person says no", nil, func(_ *provider.Attempt, a *provider.Callback) { a.Error, a.Description = "access_denied", "not today" }, `says "access_denied" not today`},
 		{"expired", map[string]any{"exp": time.Now().Add(-time.Hour).Unix()}, nil, "token ended at"},
 		{"foreign issuer", map[string]any{"iss": "https://evil.example"}, nil, "different provider"},
 		{"another client", map[string]any{"aud": "other"}, nil, "audience"},
@@ -122,11 +122,11 @@ func TestProviderComesBack(t *testing.T) {
 		_, _, err := p.Begin(context.WithoutCancel(t.Context()))
 		return err
 	}
-	at.Fail(true)
+	at.SetDown(true)
 	if err := begin(); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("a provider that is down: %v", err)
 	}
-	at.Fail(false)
+	at.SetDown(false)
 	if err := begin(); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("asked again at once: %v", err)
 	}

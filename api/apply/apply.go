@@ -30,7 +30,7 @@ import (
 // requestBudget is the time after which a request begins no further step, so that the client can show progress.
 const requestBudget = 2 * time.Second
 
-// Application has the verbs of the application in one request's fabric.
+// Application diffs, applies and reads the definition of one request's fabric.
 type Application struct {
 	live   *target
 	budget time.Duration
@@ -46,7 +46,7 @@ func Of(s *api.Service, r *api.Request) (*Application, error) {
 		return nil, api.Fail(api.ReadOnly, "fabric %q is still being copied to this location: wait for the copy, or use another location", r.Call.FabricName)
 	}
 	t := &target{service: s, call: r.Call}
-	t.do = func(id, resource string, verb func() error) error {
+	t.runOperation = func(id, resource string, verb func() error) error {
 		return r.DoNested(operation.Find(id), resource, func() error {
 			if err := t.admit(id); err != nil {
 				return err
@@ -106,7 +106,7 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	if r.Token != "" && p.stored.Version == p.version { // the first request has checked it
 		return p, nil
 	}
-	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the copy has no older locations
+	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the rehearsal cannot detect this, because its copy has no older locations
 		if err := f.Require(ctx, feature.Regions); err != nil {
 			return nil, api.AsError(err)
 		}
@@ -132,10 +132,10 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := livePlan(a.live, have, want, &stored)
+	p := newLivePlan(a.live, have, want, &stored)
 	p.secrets, p.version = r.Secrets, digest(encode(want.Definition))[:12]
 	p.partialView = (r.Token == "" || stored.Version != p.version) && a.live.hasLinkDown(ctx) // later requests count new collections as empty
-	p.newlyPlaced = setOf(without(names(want.placements()), names(have.placements())))
+	p.newlyPlaced = setOf(without(sortedKeys(want.placements()), sortedKeys(have.placements())))
 	if r.Token != "" && stored.Version == p.version {
 		p.newlyPlaced = setOf(stored.NewlyPlaced)
 	}
@@ -159,7 +159,7 @@ type Result struct {
 	Progress *Progress           `json:"progress,omitempty"`
 }
 
-// Progress says how far the last migration of a request has come.
+// Progress reports how far the request's last migration has got.
 type Progress struct {
 	Migration string `json:"migration"`
 	Batches   int64  `json:"batches"`
@@ -185,16 +185,16 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 	started := t.service.Monotonic()
 	p, err := a.prepare(ctx, r)
 	if err == nil {
-		err = p.refusal(r)
+		err = p.checkRunnable(r)
 	}
 	if err == nil && introducesRegions(p.have, p.want) { // before the record gets a format that an older location cannot read
 		err = t.call.Fabric.Require(ctx, feature.Regions)
 	}
-	if err == nil && r.Token == "" && (p.migrates || len(p.seeds) > 0) && p.steps[0].phase < phaseData {
-		err = t.migrations().Synchronize(ctx) // or a network partition would stop the apply after it has loosened schemas and promises
+	if err == nil && r.Token == "" && (p.hasMigrations || len(p.seeds) > 0) && p.steps[0].phase < phaseData {
+		err = t.migrations().Synchronize(ctx) // otherwise a network partition could stop the apply after it has loosened schemas and constraints
 	}
 	if err == nil && len(p.steps) > 0 { // the next apply must know about every object that this one may create
-		err = p.store(ctx, lock, p.managed)
+		err = p.storeRecord(ctx, lock, p.managed)
 	}
 	if err != nil {
 		return Result{}, err
@@ -213,7 +213,7 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 		return out, nil
 	}
 	p.newlyPlaced = nil
-	if err := p.store(ctx, lock, p.want.objects()); err != nil {
+	if err := p.storeRecord(ctx, lock, p.want.objects()); err != nil {
 		return out, err
 	}
 	return out, lock.Finish(ctx, p.version)
@@ -222,7 +222,7 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 // execution is the state of the steps of one request.
 type execution struct {
 	lock     *applylock.Lock
-	until    time.Duration // monotonic
+	until    time.Duration // monotonic time after which no further step begins
 	progress *Progress
 }
 
@@ -256,8 +256,8 @@ func (p *plan) execute(ctx context.Context, run *execution) (Result, error) {
 	return out, nil
 }
 
-// refusal returns the error for a plan that must not run.
-func (p *plan) refusal(r Request) error {
+// checkRunnable fails if the plan has problems, or destructive steps that the request does not allow.
+func (p *plan) checkRunnable(r Request) error {
 	outcome := "nothing was changed"
 	if r.Token != "" {
 		outcome = "nothing more was changed"
@@ -267,7 +267,7 @@ func (p *plan) refusal(r Request) error {
 		reasons = append(reasons, problem.String())
 	}
 	if len(reasons) > 0 {
-		return api.Fail(api.BadParameter, "the definition cannot be applied, and %s: %s", outcome, summary(reasons)).
+		return api.Fail(api.BadParameter, "the definition cannot be applied, and %s: %s", outcome, summarize(reasons)).
 			WithHelp("POST /application/diff lists each problem with its path.")
 	}
 	for _, s := range p.steps {
@@ -276,16 +276,16 @@ func (p *plan) refusal(r Request) error {
 		}
 	}
 	if len(reasons) > 0 {
-		return api.Fail(api.BadParameter, "the definition has destructive changes, and %s: %s", outcome, summary(reasons)).
+		return api.Fail(api.BadParameter, "the definition has destructive changes, and %s: %s", outcome, summarize(reasons)).
 			WithHelp("If they are intended, set allowDestructive (selvedge apply --allow-destructive).")
 	}
 	return nil
 }
 
-func summary(reasons []string) string {
-	const shown = 10
-	if len(reasons) > shown {
-		return fmt.Sprintf("%s; and %d more", strings.Join(reasons[:shown], "; "), len(reasons)-shown)
+func summarize(reasons []string) string {
+	const maxShown = 10
+	if len(reasons) > maxShown {
+		return fmt.Sprintf("%s; and %d more", strings.Join(reasons[:maxShown], "; "), len(reasons)-maxShown)
 	}
 	return strings.Join(reasons, "; ")
 }

@@ -105,7 +105,7 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 			w.must(errorOf(w.apply(w.declare("{" + c.before + "}"))))
 			before, status := w.pull(), w.status()
 			_, err := w.apply(w.declare("{" + c.after + "}"))
-			if text := fmt.Sprint(err); !strings.Contains(text, c.want) || !strings.Contains(text, "nothing was changed") || !same(before, w.pull()) || !same(status, w.status()) {
+			if text := fmt.Sprint(err); !strings.Contains(text, c.want) || !strings.Contains(text, "nothing was changed") || !equalJSON(before, w.pull()) || !equalJSON(status, w.status()) {
 				t.Errorf("%s: %v", c.after, err)
 			}
 		})
@@ -148,7 +148,7 @@ func TestNoStepExposesARestrictedCollection(t *testing.T) {
 		rights, err := w.access.Rights(access.Identity{Tenant: w.tenant, User: access.RootUser, Scope: scope.String(), Less: true}, w.name)
 		w.must(err)
 		for _, name := range []string{"wages", "contracts"} {
-			if a.live.holdsData(name) && rights.Collection(name).SeesAll() || !rights.Collection("other").SeesAll() {
+			if a.live.mayHoldData(name) && rights.Collection(name).SeesAll() || !rights.Collection("other").SeesAll() {
 				t.Errorf("wrong rights to %s: %s", name, encode(w.pull().Roles))
 			}
 		}
@@ -165,7 +165,7 @@ func TestWidenedRoleDoesNotGainRemovedCollections(t *testing.T) {
 	w.must(errorOf(w.apply(r, oneStepPerRequest, func(*Application) {
 		d := w.pull()
 		for name, role := range d.Roles {
-			if has(d.Collections, "wages") && !role.Fabric.IsNull() && role.Collections["wages"].String() != "[]" {
+			if hasKey(d.Collections, "wages") && !role.Fabric.IsNull() && role.Collections["wages"].String() != "[]" {
 				t.Errorf("%s can read wages", name)
 			}
 		}

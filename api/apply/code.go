@@ -20,7 +20,7 @@ const runAsCaller = "caller"
 // functionOf returns the normal form of a version of a function.
 func functionOf(fn *functions.Deployment, code, sourceMap string) definition.Function {
 	const defaultAttempts = 5
-	out := definition.Function{Code: code, SourceMap: sourceMap, Language: fn.Language, Stream: fn.Stream, Schedule: fn.Schedule, Attempts: omit(fn.Attempts, defaultAttempts),
+	out := definition.Function{Code: code, SourceMap: sourceMap, Language: fn.Language, Stream: fn.Stream, Schedule: fn.Schedule, Attempts: omitDefault(fn.Attempts, defaultAttempts),
 		Roles: fn.Roles, Tickets: fn.Tickets, Hosts: fn.Hosts, Secrets: fn.Secrets, Public: fn.Public, Limits: definition.Limits(fn.Limits), Action: fn.Action, Strict: fn.Strict}
 	if fn.Schedule != "" {
 		out.Stream = ""
@@ -49,79 +49,79 @@ func (p *plan) planFunctions(ctx context.Context) {
 		}
 		return ""
 	}
-	for _, s := range puts(p, kindFunction, "functions", p.have.Functions, p.want.Functions) {
+	for _, s := range planUpserts(p, kindFunction, "functions", p.have.Functions, p.want.Functions) {
 		want := p.want.Functions[s.Name]
 		s.Destructive = droppedBacklog(s.Name)
-		s.does(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
+		s.setRun(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
 			return errorOf(t.functions().Deploy(ctx, t.call, deployRequest(s.Name, want)))
 		})
 		if strings.HasSuffix(want.Stream, trigger.FaultsSuffix) {
 			s.phase = phaseFaultHandlers
 		}
 	}
-	for _, s := range removals(p, kindFunction, "functions", p.have.Functions, p.want.Functions) {
+	for _, s := range planRemovals(p, kindFunction, "functions", p.have.Functions, p.want.Functions) {
 		s.Destructive = droppedBacklog(s.Name)
-		if queues := len(p.have.Functions[s.Name].Hosts) > 0 || has(p.have.Streams, s.Name+trigger.TimersSuffix); queues && s.Destructive == "" {
+		if hasQueues := len(p.have.Functions[s.Name].Hosts) > 0 || hasKey(p.have.Streams, s.Name+trigger.TimersSuffix); hasQueues && s.Destructive == "" {
 			s.Destructive = "its pending timers and queued requests are lost"
 		}
-		s.does(phaseRemoveCode, "dropFunction", func(ctx context.Context, t *target) error { return t.functions().Drop(ctx, t.call, s.Name) })
+		s.setRun(phaseRemoveCode, "dropFunction", func(ctx context.Context, t *target) error { return t.functions().Drop(ctx, t.call, s.Name) })
 	}
 }
 
 func (p *plan) planSecrets() {
 	have, want := setOf(p.have.Secrets), setOf(p.want.Secrets)
-	for _, s := range puts(p, kindSecret, "secrets", have, want) {
-		if !has(p.secrets, s.Name) {
+	for _, s := range planUpserts(p, kindSecret, "secrets", have, want) {
+		if !hasKey(p.secrets, s.Name) {
 			p.problems.addf(s.path, "the fabric has no value for the secret %s: set it with `selvedge fn secret set %[1]s`", s.Name)
 		}
-		s.does(phaseStructure, "setSecret", func(ctx context.Context, t *target) error {
+		s.setRun(phaseStructure, "setSecret", func(ctx context.Context, t *target) error {
 			return t.functions().SetSecret(ctx, t.call, s.Name, p.secrets[s.Name])
 		})
 	}
-	for _, s := range removals(p, kindSecret, "secrets", have, want) {
+	for _, s := range planRemovals(p, kindSecret, "secrets", have, want) {
 		s.Destructive = "its value is lost"
-		s.does(phaseRemoveData, "dropSecret", func(ctx context.Context, t *target) error { return t.functions().DropSecret(ctx, t.call, s.Name) })
+		s.setRun(phaseRemoveData, "dropSecret", func(ctx context.Context, t *target) error { return t.functions().DropSecret(ctx, t.call, s.Name) })
 	}
 }
 
 func (p *plan) planQueries() {
-	for _, s := range puts(p, kindQuery, "queries", p.have.Queries, p.want.Queries) {
+	for _, s := range planUpserts(p, kindQuery, "queries", p.have.Queries, p.want.Queries) {
 		want := p.want.Queries[s.Name]
 		r := api.SaveRequest{Name: s.Name, Text: want.Query, Parameter: objectOf(want.Parameters)}
 		if s.Action == definition.Create {
-			s.does(phaseQueries, "saveWorker", func(ctx context.Context, t *target) error { return errorOf(t.service.SaveQuery(ctx, t.call, &r)) })
+			s.setRun(phaseQueries, "saveWorker", func(ctx context.Context, t *target) error { return errorOf(t.service.SaveQuery(ctx, t.call, &r)) })
 			continue
 		}
-		s.does(phaseQueries, "updateWorker", func(ctx context.Context, t *target) error {
+		s.setRun(phaseQueries, "updateWorker", func(ctx context.Context, t *target) error {
 			return errorOf(t.service.ChangeQuery(ctx, t.call, r.Name, "", &r.Text, &r.Parameter))
 		})
 	}
-	for _, s := range removals(p, kindQuery, "queries", p.have.Queries, p.want.Queries) {
-		s.does(phaseRemoveDerived, "removeWorker", func(ctx context.Context, t *target) error { return t.service.RemoveQuery(ctx, t.call, s.Name) })
+	for _, s := range planRemovals(p, kindQuery, "queries", p.have.Queries, p.want.Queries) {
+		s.setRun(phaseRemoveDerived, "removeWorker", func(ctx context.Context, t *target) error { return t.service.RemoveQuery(ctx, t.call, s.Name) })
 	}
 }
 
 func (p *plan) planMaterialized() {
-	for _, name := range names(p.want.Materialized) {
+	for _, name := range sortedKeys(p.want.Materialized) {
 		p.checkKind(kindMaterialized, "materialized", name)
 		o, path, want := object(kindMaterialized, name), []string{"materialized", name}, p.want.Materialized[name]
 		have, exists := p.have.Materialized[name]
 		if !exists {
-			p.add(definition.Create, o, path, nil).does(phaseMaterialized, "createCollection", func(ctx context.Context, t *target) error {
+			p.add(definition.Create, o, path, nil).setRun(phaseMaterialized, "createCollection", func(ctx context.Context, t *target) error {
 				return errorOf(t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Materialized: want.Query}))
 			})
 		} else if have.Query != want.Query {
-			p.add(definition.Update, o, path, []string{"query changes"}).does(phaseMaterialized, "setCollectionProperties", func(ctx context.Context, t *target) error {
+			p.add(definition.Update, o, path, []string{"query changes"}).setRun(phaseMaterialized, "setCollectionProperties", func(ctx context.Context, t *target) error {
 				return errorOf(t.service.SetProperties(ctx, t.call, name, api.PropertiesChange{Materialized: &want.Query}))
 			})
 		}
 		p.planIndexes("materialized", name, have.Indexes, want.Indexes, phaseMaterializedIndexes)
 	}
-	for _, s := range removals(p, kindMaterialized, "materialized", p.have.Materialized, p.want.Materialized) {
-		if has(p.have.Collections, s.Name) { // the verb would drop the documents
+	for _, s := range planRemovals(p, kindMaterialized, "materialized", p.have.Materialized, p.want.Materialized) {
+		if hasKey(p.have.Collections, s.Name) { // the verb would drop the documents
 			p.problems.addf(s.path, "a collection of the same name was created concurrently: apply again when the query has been renamed")
 		}
-		s.does(phaseRemoveDerived, "dropCollection", func(ctx context.Context, t *target) error {
+		s.setRun(phaseRemoveDerived, "dropCollection", func(ctx context.Context, t *target) error {
 			return errorOf(t.service.DropCollection(ctx, t.call, s.Name))
 		})
 	}
@@ -147,7 +147,7 @@ func (p *plan) planPipelines() {
 		}
 		return pipelinerunner.CheckDrop(p.target.call.Fabric, d)
 	}
-	for _, s := range puts(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
+	for _, s := range planUpserts(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
 		want := p.want.Pipelines[s.Name]
 		if compiled, err := pipelinerunner.Compile(want.Program); err == nil { // the deployment reports an error
 			for _, mistake := range compiled.Program.Mistakes {
@@ -164,17 +164,17 @@ func (p *plan) planPipelines() {
 			}
 			return err
 		}
-		s.does(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
-			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: enabled(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying}
+		s.setRun(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
+			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: trueIfNil(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying}
 			if !t.rehearsal { // the copy has only one location
 				r.Locations = orEmpty(want.Locations)
 			}
 			return errorOf(pipelines.Of(t.service).Deploy(ctx, t.call, r))
 		})
 	}
-	for _, s := range removals(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
+	for _, s := range planRemovals(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
 		s.Destructive, s.check = allStateLost, func(context.Context) error { return checkDrop(s.Name) }
-		s.does(phaseRemoveCode, "dropPipeline", func(ctx context.Context, t *target) error {
+		s.setRun(phaseRemoveCode, "dropPipeline", func(ctx context.Context, t *target) error {
 			return pipelines.Of(t.service).Drop(ctx, t.call, s.Name)
 		})
 	}
@@ -197,7 +197,7 @@ func lostState(f *fabric.Fabric, name, text string) string {
 	if abandoned, _ := d.InheritFrom(previous, next, ""); abandoned != "" {
 		return allStateLost
 	}
-	if lost := old.Lost(next); len(lost) > 0 {
+	if lost := old.LostStates(next); len(lost) > 0 {
 		return "the windows and totals of " + strings.Join(lost, ", ") + " are lost"
 	}
 	return ""

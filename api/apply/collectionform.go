@@ -23,9 +23,9 @@ const extraConsistency = "consistency"
 func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	out := definition.Collection{Local: coll.Local, Placement: placementOf(coll.Placement), CRDT: membersOf(coll.Declared.Value()), Events: coll.Events, Consistency: coll.Extra[extraConsistency],
 		WaitForSync: coll.WaitForSync, AllowAsync: coll.AllowAsync, Stream: coll.HasStream, Expiration: coll.Expires,
-		KeyOptions: definition.KeyOptions{Type: omit(coll.Keys.Type, schema.TraditionalKeys), AllowUserKeys: optOut(!coll.GeneratesKeys)}}
+		KeyOptions: definition.KeyOptions{Type: omitDefault(coll.Keys.Type, schema.TraditionalKeys), AllowUserKeys: nilIfTrue(!coll.GeneratesKeys)}}
 	if coll.Keys.Type == schema.NumberedKeys {
-		out.KeyOptions.Offset, out.KeyOptions.Increment = int64(coll.Keys.Offset), omit(int64(coll.Keys.Increment), 1)
+		out.KeyOptions.Offset, out.KeyOptions.Increment = int64(coll.Keys.Offset), omitDefault(int64(coll.Keys.Increment), 1)
 	}
 	switch {
 	case coll.Series != nil:
@@ -48,57 +48,57 @@ func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	return out, err
 }
 
-func normalCollection(_ string, c definition.Collection) (definition.Collection, error) {
+func normalizeCollection(_ string, c definition.Collection) (definition.Collection, error) {
 	if !c.TimeSeries.IsNull() || c.Type == definition.TimeSeries {
 		declared, err := fabric.ParseSeries(c.TimeSeries)
 		if err != nil {
-			return c, at(api.AsError(err), "timeseries")
+			return c, withPath(api.AsError(err), "timeseries")
 		}
 		if c.Type, c.TimeSeries = cmp.Or(c.Type, definition.TimeSeries), declared.Value(); c.Type != definition.TimeSeries {
-			return c, at(errors.New("the member timeseries needs the type timeseries"), "type")
+			return c, withPath(errors.New("the member timeseries needs the type timeseries"), "type")
 		}
 	}
-	c.Type, c.Consistency = omit(c.Type, definition.Document), strings.TrimSpace(c.Consistency)
+	c.Type, c.Consistency = omitDefault(c.Type, definition.Document), strings.TrimSpace(c.Consistency)
 	keys := &c.KeyOptions
-	keys.Type, keys.AllowUserKeys, keys.Increment = omit(keys.Type, schema.TraditionalKeys), optOut(enabled(keys.AllowUserKeys)), omit(keys.Increment, 1)
+	keys.Type, keys.AllowUserKeys, keys.Increment = omitDefault(keys.Type, schema.TraditionalKeys), nilIfTrue(trueIfNil(keys.AllowUserKeys)), omitDefault(keys.Increment, 1)
 	if keys.Type != schema.NumberedKeys && (keys.Offset != 0 || keys.Increment != 0) {
-		return c, at(errors.New("offset and increment need the type autoincrement"), "keyOptions")
+		return c, withPath(errors.New("offset and increment need the type autoincrement"), "keyOptions")
 	}
 	text, err := fabric.ParseSchema(longSchema(c.Schema))
 	if err == nil {
 		c.Schema, err = shortSchema(text)
 	}
 	if err != nil {
-		return c, at(api.AsError(err), "schema")
+		return c, withPath(api.AsError(err), "schema")
 	}
 	promises, err := promisesOf(c)
 	if err != nil {
 		return c, err
 	}
 	if setPromises(&c, promises); promises.Strong() {
-		c.Consistency = omit(c.Consistency, "strong")
+		c.Consistency = omitDefault(c.Consistency, "strong")
 	}
-	c.CRDT, err = normalCRDT(c.CRDT)
+	c.CRDT, err = normalizeCRDT(c.CRDT)
 	return c, cmp.Or(err, normalizeIndexes(c.Indexes), checkPlacement(c.Placement))
 }
 
-func normalCRDT(declared map[string]value.Value) (map[string]value.Value, error) {
+func normalizeCRDT(declared map[string]value.Value) (map[string]value.Value, error) {
 	out := map[string]value.Value{}
-	for _, field := range names(declared) {
+	for _, field := range sortedKeys(declared) {
 		path, err := value.ParsePath(field)
 		if err != nil {
-			return nil, at(err, "crdt", field)
+			return nil, withPath(err, "crdt", field)
 		}
 		d, err := crdt.ParseDeclaration(path, declared[field])
-		if err != nil || has(out, path.String()) {
-			return nil, at(cmp.Or(err, errors.New("the field is declared twice")), "crdt", field)
+		if err != nil || hasKey(out, path.String()) {
+			return nil, withPath(cmp.Or(err, errors.New("the field is declared twice")), "crdt", field)
 		}
 		out[path.String()] = d.Value()
 	}
 	return out, nil
 }
 
-// longSchema returns a schema in the form {rule, level, message} of the verbs.
+// longSchema returns a schema in the form {rule, level, message} that package api takes.
 func longSchema(s value.Value) value.Value {
 	_, hasRule := s.Get("rule")
 	if _, hasLevel := s.Get("level"); hasRule || hasLevel || s.Len() == 0 {
@@ -107,7 +107,7 @@ func longSchema(s value.Value) value.Value {
 	return value.Object(value.Member{Name: "rule", Value: s})
 }
 
-// shortSchema returns the normal form of a stored schema: the JSON Schema alone, if that says everything.
+// shortSchema returns the normal form of a stored schema: the bare JSON Schema if all other settings have their defaults.
 func shortSchema(text string) (value.Value, error) {
 	if text == "" {
 		return value.Null(), nil
@@ -127,20 +127,20 @@ func shortSchema(text string) (value.Value, error) {
 func promisesOf(c definition.Collection) (schema.Promises, error) {
 	promises, err := schema.ParseInvariants(valueOf(c.Invariants))
 	if err != nil {
-		return promises, at(err, "invariants")
+		return promises, withPath(err, "invariants")
 	}
-	for _, field := range names(c.Invariants.Reference) {
+	for _, field := range sortedKeys(c.Invariants.Reference) {
 		for _, m := range c.Invariants.Reference[field].Members() {
 			if m.Name != "collection" && m.Name != "onConflict" {
-				return promises, at(fmt.Errorf("unknown member %q; want collection or onConflict", m.Name), "invariants", "reference", field, m.Name)
+				return promises, withPath(fmt.Errorf("unknown member %q; want collection or onConflict", m.Name), "invariants", "reference", field, m.Name)
 			}
 		}
 	}
 	if _, err := schema.Declare(nil, new(valueOf(c.Invariants))); err != nil { // normalizing would hide what a declaration refuses
-		return promises, at(err, "invariants")
+		return promises, withPath(err, "invariants")
 	}
 	promises.Home, err = schema.ParseStrong(c.Strong)
-	return promises, at(err, "strong")
+	return promises, withPath(err, "strong")
 }
 
 // normalPromises is promisesOf for a collection in normal form, for which that cannot fail.
@@ -150,7 +150,7 @@ func normalPromises(c definition.Collection) schema.Promises {
 }
 
 func setPromises(c *definition.Collection, p schema.Promises) {
-	c.Strong, c.WaitForSync = value.Null(), c.WaitForSync && !p.Synced()
+	c.Strong, c.WaitForSync = value.Null(), c.WaitForSync && !p.RequiresSync()
 	if p.Strong() {
 		c.Strong = p.StrongValue()
 	}
@@ -160,7 +160,7 @@ func setPromises(c *definition.Collection, p schema.Promises) {
 	}
 }
 
-// promisesRequest replaces all promises. A request keeps the kinds that it does not name, so it names each.
+// promisesRequest returns a request that replaces all constraints. It lists every kind, because omitted kinds would stay unchanged.
 func promisesRequest(c definition.Collection) api.PromisesRequest {
 	kinds := map[string]value.Value{schema.Unique: {}, schema.Check: {}, schema.Referring: {}, schema.Increasing: {}}
 	maps.Copy(kinds, membersOf(valueOf(c.Invariants)))
@@ -184,9 +184,9 @@ func collectionRequest(name string, c definition.Collection) api.CollectionReque
 
 func propertiesChange(from, to definition.Collection) api.PropertiesChange {
 	promises := normalPromises(to)
-	change := api.PropertiesChange{WaitForSync: new(to.WaitForSync || promises.Synced()), AllowAsync: &to.AllowAsync, Stream: &to.Stream,
+	change := api.PropertiesChange{WaitForSync: new(to.WaitForSync || promises.RequiresSync()), AllowAsync: &to.AllowAsync, Stream: &to.Stream,
 		Events: &to.Events, Schema: new(longSchema(to.Schema)), Consistency: &to.Consistency, CRDT: objectOf(to.CRDT)}
-	if !same(from.Strong, to.Strong) || !same(from.Invariants, to.Invariants) {
+	if !equalJSON(from.Strong, to.Strong) || !equalJSON(from.Invariants, to.Invariants) {
 		change.Promises = promisesRequest(to)
 	}
 	return change

@@ -17,7 +17,7 @@ import (
 
 func (p *plan) planCollections() {
 	created := map[string]bool{}
-	for _, name := range names(p.want.Collections) {
+	for _, name := range sortedKeys(p.want.Collections) {
 		p.checkKind(kindCollection, "collections", name)
 		want := p.want.Collections[name]
 		have, exists := p.have.Collections[name]
@@ -29,16 +29,16 @@ func (p *plan) planCollections() {
 		p.planIndexes("collections", name, have.Indexes, want.Indexes, phaseStructure)
 	}
 	removed := map[string]bool{}
-	for _, s := range removals(p, kindCollection, "collections", p.have.Collections, p.want.Collections) {
+	for _, s := range planRemovals(p, kindCollection, "collections", p.have.Collections, p.want.Collections) {
 		removed[s.Name], s.Destructive = true, "all its documents are lost"
-		s.does(phaseRemoveData, variant(p.have.Collections[s.Name], "dropCollection", "dropKeyValueCollection"), func(ctx context.Context, t *target) error {
+		s.setRun(phaseRemoveData, operationFor(p.have.Collections[s.Name], "dropCollection", "dropKeyValueCollection"), func(ctx context.Context, t *target) error {
 			return dropCollection(ctx, t, s.Name, removed)
 		})
 	}
 }
 
-// variant chooses the operation for the type of a collection.
-func variant(c definition.Collection, general, keyValue string) string {
+// operationFor chooses the operation for the type of a collection.
+func operationFor(c definition.Collection, general, keyValue string) string {
 	if c.Type == definition.KeyValue {
 		return keyValue
 	}
@@ -47,10 +47,10 @@ func variant(c definition.Collection, general, keyValue string) string {
 
 // dropCollection first withdraws the references of other removed collections, which may form a cycle.
 func dropCollection(ctx context.Context, t *target, name string, removed map[string]bool) error {
-	none := api.PropertiesChange{Promises: api.PromisesRequest{Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
+	dropReferences := api.PropertiesChange{Promises: api.PromisesRequest{Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
 	for _, child := range t.call.Fabric.Schema().Referring(name) {
 		if child.Name != name && removed[child.Name] {
-			if _, err := t.service.SetProperties(ctx, t.call, child.Name, none); err != nil {
+			if _, err := t.service.SetProperties(ctx, t.call, child.Name, dropReferences); err != nil {
 				return err
 			}
 		}
@@ -58,50 +58,51 @@ func dropCollection(ctx context.Context, t *target, name string, removed map[str
 	return errorOf(t.service.DropCollection(ctx, t.call, name))
 }
 
+// errorOf discards the first result of a call.
 func errorOf[T any](_ T, err error) error { return err }
 
 // createCollection plans a collection after those that it refers to. A reference that closes a cycle is added later. In created,
 // a collection is false while the recursion is visiting it, and true once it is planned.
 func (p *plan) createCollection(name string, created map[string]bool) {
-	if has(created, name) {
+	if hasKey(created, name) {
 		return
 	}
 	created[name] = false
 	want := p.want.Collections[name]
 	want.Indexes = nil
-	first, promises := want, normalPromises(want)
+	initial, promises := want, normalPromises(want)
 	promises.Reference = slices.DeleteFunc(promises.Reference, func(r schema.Reference) bool {
-		if r.Collection == name || has(p.have.Collections, r.Collection) || !has(p.want.Collections, r.Collection) {
+		if r.Collection == name || hasKey(p.have.Collections, r.Collection) || !hasKey(p.want.Collections, r.Collection) {
 			return false
 		}
 		p.createCollection(r.Collection, created)
 		return !created[r.Collection]
 	})
-	setPromises(&first, promises)
+	setPromises(&initial, promises)
 	s := p.add(definition.Create, object(kindCollection, name), []string{"collections", name}, placementDetails(want.Placement))
-	s.does(phaseCollections, variant(want, "createCollection", "createKeyValueCollection"), func(ctx context.Context, t *target) error {
-		r := collectionRequest(name, first)
+	s.setRun(phaseCollections, operationFor(want, "createCollection", "createKeyValueCollection"), func(ctx context.Context, t *target) error {
+		r := collectionRequest(name, initial)
 		r.RestoreSchema = t.copying
 		return errorOf(t.service.CreateCollection(ctx, t.call, r))
 	})
 	created[name] = true
-	p.setProperties(phaseTighten, name, first, want)
+	p.setProperties(phaseTighten, name, initial, want)
 }
 
 // alterCollection plans up to three steps: loosen constraints before the migrations, tighten them afterwards, and turn off change events
 // once their consumers are removed.
 func (p *plan) alterCollection(name string, have, want definition.Collection) {
 	have.Indexes, want.Indexes = nil, nil
-	if same(have, want) {
+	if equalJSON(have, want) {
 		return
 	}
 	checkUnaltered(p, []string{"collections", name}, have, want, "type", "isLocal", "placement", "expiration", "keyOptions", "timeseries")
-	checkUnaltered(p, []string{"collections", name, "crdt"}, have.CRDT, want.CRDT, names(have.CRDT)...)
+	checkUnaltered(p, []string{"collections", name, "crdt"}, have.CRDT, want.CRDT, sortedKeys(have.CRDT)...)
 	tight := want
 	tight.Events = have.Events || want.Events
 	loose := tight
 	setPromises(&loose, p.keptPromises(name, normalPromises(have), normalPromises(want)))
-	if long := longSchema(want.Schema); p.migrates && !long.IsNull() && !same(have.Schema, want.Schema) {
+	if long := longSchema(want.Schema); p.hasMigrations && !long.IsNull() && !equalJSON(have.Schema, want.Schema) {
 		if _, hasLevel := long.Get("level"); !hasLevel { // a document may need several migrations to become valid
 			loose.Schema = long.With("level", value.String("moderate"))
 		}
@@ -136,13 +137,14 @@ func (p *plan) keptPromises(name string, have, want schema.Promises) schema.Prom
 	return have
 }
 
-func (p *plan) setProperties(in phase, name string, from, to definition.Collection) {
-	if same(from, to) {
+// setProperties plans a step that changes the properties of a collection, unless from and to are equal.
+func (p *plan) setProperties(stepPhase phase, name string, from, to definition.Collection) {
+	if equalJSON(from, to) {
 		return
 	}
 	change := propertiesChange(from, to)
 	s := p.add(definition.Update, object(kindCollection, name), []string{"collections", name}, differences(from, to))
-	s.does(in, "setCollectionProperties", func(ctx context.Context, t *target) error {
+	s.setRun(stepPhase, "setCollectionProperties", func(ctx context.Context, t *target) error {
 		return errorOf(t.service.SetProperties(ctx, t.call, name, change))
 	})
 	before, after := normalPromises(from), normalPromises(to)
@@ -155,7 +157,7 @@ func (p *plan) setProperties(in phase, name string, from, to definition.Collecti
 	}
 	if len(to.CRDT) > len(from.CRDT) {
 		s.check = func(ctx context.Context) error { return p.checkNewFields(ctx, name, to) }
-	} else if in == phaseTighten && !p.migrates && change.Promises.Invariants != nil {
+	} else if stepPhase == phaseTighten && !p.hasMigrations && change.Promises.Invariants != nil {
 		s.check = func(ctx context.Context) error { return p.checkDocuments(ctx, name, after) }
 	}
 }
@@ -179,7 +181,7 @@ func (p *plan) checkDocuments(ctx context.Context, name string, next schema.Prom
 	next.Reference = slices.DeleteFunc(next.Reference, func(r schema.Reference) bool { return p.seeds[r.Collection] > 0 })
 	f := p.target.call.Fabric
 	for _, r := range next.Reference {
-		if has(p.have.Collections, r.Collection) || !p.target.holdsData(name) {
+		if hasKey(p.have.Collections, r.Collection) || !p.target.mayHoldData(name) {
 			continue
 		}
 		// The referenced collection will be new and empty, which CheckDeclaration cannot see.

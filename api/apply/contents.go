@@ -47,10 +47,10 @@ const (
 // contents is a definition in normal form: defaults are left out, and equal objects have equal JSON.
 type contents struct {
 	definition.Definition
-	Digests map[string]string `json:"digests,omitempty"` // of the static files; Files is set only in what is declared
+	Digests map[string]string `json:"digests,omitempty"` // hashes of the static files; Files is set only in declared contents
 
-	implied map[string]bool // the collections and streams that the database keeps for other objects
-	outputs map[string]bool // those that pipelines name, and create if they are missing
+	implicit map[string]bool // collections and streams that the database creates for other objects
+	outputs  map[string]bool // collections and streams that pipelines name, and create if they are missing
 }
 
 func object(kind, name string) definition.Object { return definition.Object{Kind: kind, Name: name} }
@@ -62,14 +62,14 @@ func compareObjects(a, b definition.Object) int {
 // objects names everything in the contents.
 func (c *contents) objects() map[definition.Object]bool {
 	out := map[definition.Object]bool{}
-	for kind, list := range map[string][]string{kindRegion: names(c.Regions), kindCollection: names(c.Collections), kindGraph: names(c.Graphs), kindStream: names(c.Streams),
-		kindRole: names(c.Roles), kindQuery: names(c.Queries), kindMaterialized: names(c.Materialized), kindFunction: names(c.Functions),
-		kindPipeline: names(c.Pipelines), kindIssuer: names(c.Issuers), kindSecret: c.Secrets, kindLimits: names(c.limits()), kindFiles: names(c.files())} {
+	for kind, list := range map[string][]string{kindRegion: sortedKeys(c.Regions), kindCollection: sortedKeys(c.Collections), kindGraph: sortedKeys(c.Graphs), kindStream: sortedKeys(c.Streams),
+		kindRole: sortedKeys(c.Roles), kindQuery: sortedKeys(c.Queries), kindMaterialized: sortedKeys(c.Materialized), kindFunction: sortedKeys(c.Functions),
+		kindPipeline: sortedKeys(c.Pipelines), kindIssuer: sortedKeys(c.Issuers), kindSecret: c.Secrets, kindLimits: sortedKeys(c.limits()), kindFiles: sortedKeys(c.files())} {
 		for _, name := range list {
 			out[object(kind, name)] = true
 		}
 	}
-	for _, name := range slices.Concat(names(c.Collections), names(c.Materialized)) {
+	for _, name := range slices.Concat(sortedKeys(c.Collections), sortedKeys(c.Materialized)) {
 		for _, x := range slices.Concat(c.Collections[name].Indexes, c.Materialized[name].Indexes) {
 			out[indexObject(name, x)] = true
 		}
@@ -101,18 +101,18 @@ func (c *contents) files() map[string]map[string]string {
 // kindOf returns the kind of the collection, stream or materialized query with a name, or "". The three share one namespace.
 func (c *contents) kindOf(name string) string {
 	switch {
-	case has(c.Collections, name):
+	case hasKey(c.Collections, name):
 		return kindCollection
-	case has(c.Streams, name):
+	case hasKey(c.Streams, name):
 		return kindStream
-	case has(c.Materialized, name):
+	case hasKey(c.Materialized, name):
 		return kindMaterialized
 	}
 	return ""
 }
 
-// digested returns a copy without data and with hashes in place of code, which is enough to detect later changes to the fabric.
-func (c *contents) digested() *contents {
+// withCodeDigests returns a copy without data and with hashes in place of code, which is enough to detect later changes to the fabric.
+func (c *contents) withCodeDigests() *contents {
 	out := *c
 	out.Seed, out.Migrations, out.Files, out.Functions = nil, nil, nil, maps.Clone(c.Functions)
 	for name, f := range out.Functions {
@@ -135,8 +135,8 @@ func digestsOf(files site.Manifest) map[string]string {
 	return out
 }
 
-// isEvents reports whether a name is that of the stream of a collection's changes.
-func isEvents(name string) bool {
+// isEventStream reports whether a name is that of the stream of a collection's changes.
+func isEventStream(name string) bool {
 	_, ok := rows.PublisherOf(name)
 	return ok
 }
@@ -149,7 +149,7 @@ func encode(v any) []byte {
 
 // valueOf returns a part of a definition as a JSON value.
 func valueOf(v any) value.Value {
-	const maxDepth = 10_000 // that of package json; the parts have passed the limits of requests
+	const maxDepth = 10_000 // the limit of encoding/json; the parts have already passed the limits of requests
 	text := encode(v)
 	out, err := value.Parse(text, value.Limits{Bytes: len(text), Members: len(text), Depth: maxDepth})
 	invariant.Check(err == nil, "parsing a definition: %v", err)
@@ -162,24 +162,24 @@ func convert[T any](from any) (to T, err error) {
 	return to, err
 }
 
-func same[T any](a, b T) bool { return bytes.Equal(encode(a), encode(b)) }
+func equalJSON[T any](a, b T) bool { return bytes.Equal(encode(a), encode(b)) }
 
 // differences describes the members in which two objects differ. It shows only short values.
 func differences[T any](a, b T) (out []string) {
 	const maxShown = 60
 	before, after := membersOf(valueOf(a)), membersOf(valueOf(b))
-	for _, name := range sortedSet(slices.Concat(names(before), names(after))) {
+	for _, name := range sortedSet(slices.Concat(sortedKeys(before), sortedKeys(after))) {
 		old, next := before[name].String(), after[name].String()
 		long := max(len(old), len(next)) > maxShown || name == "code" || name == "sourceMap"
 		switch {
 		case old == next:
-		case !has(after, name):
+		case !hasKey(after, name):
 			out = append(out, name+" is removed")
-		case long && has(before, name):
+		case long && hasKey(before, name):
 			out = append(out, name+" changes")
 		case long:
 			out = append(out, name+" is added")
-		case has(before, name):
+		case hasKey(before, name):
 			out = append(out, name+": "+old+" -> "+next)
 		default:
 			out = append(out, name+": "+next)
@@ -204,9 +204,9 @@ func objectOf(members map[string]value.Value) value.Value {
 	return value.Object(out...)
 }
 
-func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
-func has[T any](m map[string]T, name string) bool {
+func hasKey[T any](m map[string]T, name string) bool {
 	_, ok := m[name]
 	return ok
 }
@@ -224,18 +224,18 @@ func setOf[T comparable](list []T) map[T]bool {
 // orEmpty keeps a nil list from becoming null in a reply.
 func orEmpty[T any](list []T) []T { return append([]T{}, list...) }
 
-// omit returns the zero value in place of a default.
-func omit[T comparable](v, byDefault T) (zero T) {
+// omitDefault returns the zero value in place of a default.
+func omitDefault[T comparable](v, byDefault T) (zero T) {
 	if v == byDefault {
 		return zero
 	}
 	return v
 }
 
-// enabled reads a member that is true by default, and optOut gives it its normal form.
-func enabled(flag *bool) bool { return flag == nil || *flag }
+// trueIfNil reads an option that is true by default, and nilIfTrue gives it its normal form.
+func trueIfNil(flag *bool) bool { return flag == nil || *flag }
 
-func optOut(on bool) *bool {
+func nilIfTrue(on bool) *bool {
 	if on {
 		return nil
 	}

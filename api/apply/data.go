@@ -27,11 +27,11 @@ func (p *plan) planData(ctx context.Context) error {
 		return err
 	}
 	p.addProblems(found)
-	p.migrates = len(pending) > 0
+	p.hasMigrations = len(pending) > 0
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
 		s.warnAboutPlacedNames(m, p.have, p.want)
-		s.does(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) })
+		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) })
 	}
 	return p.planSeed()
 }
@@ -44,7 +44,7 @@ func (p *plan) addProblems(found []migration.Problem) {
 
 func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) error {
 	// A migration has all rights in the fabric, like a function without roles. They may exceed those of the caller.
-	if !p.target.call.Rights.Operation("deployFunction") {
+	if !p.target.call.Rights.AllowsOperation("deployFunction") {
 		return api.Fail(api.Forbidden, "a role of the caller denies the operation deployFunction, which migrations need")
 	}
 	if t.rehearsal {
@@ -80,9 +80,9 @@ func (p *plan) planSeed() error {
 	p.addProblems(found)
 	maps.DeleteFunc(counts, func(_ string, n int) bool { return n == 0 })
 	p.seeds = counts
-	collections := remaining(p, kindCollection, p.have.Collections, p.want.Collections)
+	collections := objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections)
 	var details []string
-	for _, name := range names(seed) {
+	for _, name := range sortedKeys(seed) {
 		if c, ok := collections[name]; !ok || c.Local || c.Type == definition.TimeSeries {
 			p.problems.addf([]string{"seed", name}, "seed data needs a declared collection %q that is neither local nor a time series", name)
 		} else if c.Placement != nil {
@@ -94,8 +94,8 @@ func (p *plan) planSeed() error {
 	if len(details) == 0 {
 		return nil
 	}
-	p.add(definition.Create, object(kindSeed, "documents"), []string{"seed"}, details).does(phaseData, "", func(ctx context.Context, t *target) error {
-		return t.do("insertDocuments", "", func() error {
+	p.add(definition.Create, object(kindSeed, "documents"), []string{"seed"}, details).setRun(phaseData, "", func(ctx context.Context, t *target) error {
+		return t.runOperation("insertDocuments", "", func() error {
 			if t.rehearsal { // see checkSeed
 				return nil
 			}
@@ -125,7 +125,7 @@ func (r *rehearsal) checkSeed(ctx context.Context) error {
 	// Drop references and strong consistency, because the copy has neither the referenced documents nor the other locations.
 	detach := api.PropertiesChange{Promises: api.PromisesRequest{Strong: new(value.Null()), Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
 	options := api.DefaultWriteOptions()
-	for _, name := range names(p.seeds) {
+	for _, name := range sortedKeys(p.seeds) {
 		coll, _ := t.call.Fabric.Collection(name) // the next call fails if it is missing
 		if _, err := t.service.SetProperties(ctx, t.call, name, detach); err != nil {
 			return err
@@ -135,7 +135,7 @@ func (r *rehearsal) checkSeed(ctx context.Context) error {
 			if _, hasValue := doc.Get("value"); coll.Model == api.ModelKV && !hasValue {
 				err = errors.New("an entry of a key-value collection needs the member value")
 			}
-			if err == nil && !p.migrates {
+			if err == nil && !p.hasMigrations {
 				err = p.checkParents(ctx, coll, doc, seeded)
 			}
 			if err != nil {

@@ -15,8 +15,8 @@ func graphOf(g api.Graph) (out definition.Graph) {
 		out.Edges = append(out.Edges, definition.EdgeDefinition{Collection: e.Collection, From: sortedSet(e.From), To: sortedSet(e.To)})
 	}
 	slices.SortStableFunc(out.Edges, func(a, b definition.EdgeDefinition) int { return cmp.Compare(a.Collection, b.Collection) })
-	joined := setOf((&api.Graph{Edges: g.Edges}).Vertices())
-	out.Orphans = slices.DeleteFunc(sortedSet(g.Orphans), func(name string) bool { return joined[name] })
+	inEdgeDefinitions := setOf((&api.Graph{Edges: g.Edges}).Vertices())
+	out.Orphans = slices.DeleteFunc(sortedSet(g.Orphans), func(name string) bool { return inEdgeDefinitions[name] })
 	return out
 }
 
@@ -42,17 +42,17 @@ func edgesOf(g definition.Graph) map[string]definition.EdgeDefinition {
 }
 
 func (p *plan) planGraphs() {
-	for _, s := range removals(p, kindGraph, "graphs", p.have.Graphs, p.want.Graphs) {
-		s.does(phaseRemoveDerived, "dropGraph", func(ctx context.Context, t *target) error { return t.service.DropGraph(ctx, t.call, s.Name, false) })
+	for _, s := range planRemovals(p, kindGraph, "graphs", p.have.Graphs, p.want.Graphs) {
+		s.setRun(phaseRemoveDerived, "dropGraph", func(ctx context.Context, t *target) error { return t.service.DropGraph(ctx, t.call, s.Name, false) })
 		if conflictingGraph(p.have.Graphs[s.Name], p.want.Graphs) != "" {
 			s.phase = phaseRemoveConflicts
 		}
 	}
-	final := remaining(p, kindGraph, p.have.Graphs, p.want.Graphs)
-	for _, s := range puts(p, kindGraph, "graphs", p.have.Graphs, p.want.Graphs) {
+	final := objectsAfter(p, kindGraph, p.have.Graphs, p.want.Graphs)
+	for _, s := range planUpserts(p, kindGraph, "graphs", p.have.Graphs, p.want.Graphs) {
 		want := p.want.Graphs[s.Name]
-		for _, name := range graphCollections(want) { // the verbs would create a misspelt one
-			if !has(p.want.Collections, name) && p.have.kindOf(name) == "" {
+		for _, name := range graphCollections(want) { // the graph API would silently create a misspelt collection
+			if !hasKey(p.want.Collections, name) && p.have.kindOf(name) == "" {
 				p.problems.addf(s.path, "the collection %q is not declared", name)
 			}
 		}
@@ -60,10 +60,10 @@ func (p *plan) planGraphs() {
 			p.problems.addf(s.path, "the graph %q has another definition of one of its edge collections", other)
 		}
 		if s.Action == definition.Update { // before new graphs, which must agree with it
-			s.does(phaseStreams, "", func(ctx context.Context, t *target) error { return alterGraph(ctx, t, s.Name, want) })
+			s.setRun(phaseStreams, "", func(ctx context.Context, t *target) error { return alterGraph(ctx, t, s.Name, want) })
 			continue
 		}
-		s.does(phaseStructure, "createGraph", func(ctx context.Context, t *target) error {
+		s.setRun(phaseStructure, "createGraph", func(ctx context.Context, t *target) error {
 			return t.service.CreateGraph(ctx, t.call, new(graphRequest(s.Name, want)))
 		})
 	}
@@ -73,10 +73,10 @@ func (p *plan) planGraphs() {
 func conflictingGraph(g definition.Graph, others map[string]definition.Graph) (first string) {
 	edges := edgesOf(g)
 	for name, other := range others {
-		differs := slices.ContainsFunc(other.Edges, func(e definition.EdgeDefinition) bool {
-			return has(edges, e.Collection) && !same(e, edges[e.Collection])
+		conflicts := slices.ContainsFunc(other.Edges, func(e definition.EdgeDefinition) bool {
+			return hasKey(edges, e.Collection) && !equalJSON(e, edges[e.Collection])
 		})
-		if differs && (first == "" || name < first) {
+		if conflicts && (first == "" || name < first) {
 			first = name
 		}
 	}
@@ -89,21 +89,21 @@ func alterGraph(ctx context.Context, t *target, name string, want definition.Gra
 	g, err := s.Graph(ctx, c, name)
 	edit := func(id string, verb func() (api.Graph, error)) {
 		if err == nil {
-			err = t.do(id, c.FabricName, func() (err error) { g, err = verb(); return err })
+			err = t.runOperation(id, c.FabricName, func() (err error) { g, err = verb(); return err })
 		}
 	}
 	before, after := edgesOf(graphOf(g)), edgesOf(want)
 	for _, e := range want.Edges {
 		if old, exists := before[e.Collection]; !exists {
 			edit("addEdgeDefinition", func() (api.Graph, error) { return s.AddEdgeDefinition(ctx, c, name, api.EdgeDefinition(e)) })
-		} else if !same(old, e) {
+		} else if !equalJSON(old, e) {
 			edit("replaceEdgeDefinition", func() (api.Graph, error) {
 				return s.ReplaceEdgeDefinition(ctx, c, name, e.Collection, api.EdgeDefinition(e))
 			})
 		}
 	}
-	for _, collection := range names(before) {
-		if !has(after, collection) {
+	for _, collection := range sortedKeys(before) {
+		if !hasKey(after, collection) {
 			edit("removeEdgeDefinition", func() (api.Graph, error) { return s.RemoveEdgeDefinition(ctx, c, name, collection, false) })
 		}
 	}

@@ -18,14 +18,14 @@ import (
 
 func indexSpec(x definition.Index) fabric.IndexSpec {
 	return fabric.IndexSpec{Name: x.Name, Type: cmp.Or(x.Type, schema.Persistent), Fields: x.Fields, Unique: x.Unique, Sparse: x.Sparse,
-		Deduplicate: enabled(x.Deduplicate), ExpireAfter: x.ExpireAfter, GeoJSON: x.GeoJSON, MinLength: x.MinLength}.Normal()
+		Deduplicate: trueIfNil(x.Deduplicate), ExpireAfter: x.ExpireAfter, GeoJSON: x.GeoJSON, MinLength: x.MinLength}.Normal()
 }
 
 // indexOf returns the normal form of an index, which omits the defaults of its type.
 func indexOf(spec fabric.IndexSpec) definition.Index {
 	defaults := indexSpec(definition.Index{Type: spec.Type})
-	x := definition.Index{Name: spec.Name, Type: omit(spec.Type, schema.Persistent), Fields: spec.Fields, Unique: spec.Unique, Sparse: spec.Sparse && !defaults.Sparse,
-		Deduplicate: optOut(spec.Deduplicate || !defaults.Deduplicate), GeoJSON: spec.GeoJSON, MinLength: omit(spec.MinLength, defaults.MinLength)}
+	x := definition.Index{Name: spec.Name, Type: omitDefault(spec.Type, schema.Persistent), Fields: spec.Fields, Unique: spec.Unique, Sparse: spec.Sparse && !defaults.Sparse,
+		Deduplicate: nilIfTrue(spec.Deduplicate || !defaults.Deduplicate), GeoJSON: spec.GeoJSON, MinLength: omitDefault(spec.MinLength, defaults.MinLength)}
 	if spec.Type == schema.TTL {
 		x.ExpireAfter = spec.ExpireAfter
 	}
@@ -43,7 +43,7 @@ func indexesOf(specs []fabric.IndexSpec) (out []definition.Index) {
 func normalizeIndexes(list []definition.Index) error {
 	for i, x := range list {
 		if x.ExpireAfter != 0 && x.Type != schema.TTL || x.GeoJSON && x.Type != schema.Geo || x.MinLength != 0 && x.Type != schema.Fulltext {
-			return at(errors.New("expireAfter needs the type ttl, geoJson the type geo, and minLength the type fulltext"), "indexes", strconv.Itoa(i))
+			return withPath(errors.New("expireAfter needs the type ttl, geoJson the type geo, and minLength the type fulltext"), "indexes", strconv.Itoa(i))
 		}
 		list[i] = indexOf(indexSpec(x))
 	}
@@ -69,10 +69,10 @@ func indexObject(collection string, x definition.Index) definition.Object {
 	return object(kindIndex, label)
 }
 
-// constrains reports whether an index decides which documents a collection can hold.
-func constrains(x definition.Index) bool { return x.Unique || x.Type == schema.TTL }
+// isConstraint reports whether an index decides which documents a collection can hold.
+func isConstraint(x definition.Index) bool { return x.Unique || x.Type == schema.TTL }
 
-func (p *plan) planIndexes(section, collection string, have, want []definition.Index, in phase) {
+func (p *plan) planIndexes(section, collection string, have, want []definition.Index, stepPhase phase) {
 	type identity struct {
 		object definition.Object
 		name   string // empty for any
@@ -85,12 +85,12 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 		o := indexObject(collection, x)
 		if named, unnamed := (identity{o, x.Name}), (identity{o, ""}); declared[named] || declared[unnamed] && !declaredNames[x.Name] {
 			present[named], present[unnamed] = true, true
-		} else if declaredNames[x.Name] || p.obsolete(o) {
+		} else if declaredNames[x.Name] || p.classifyUndeclared(o) {
 			s := p.add(definition.Remove, o, []string{section, collection, "indexes"}, nil)
-			s.does(phaseRemoveIndexes, "dropIndex", func(ctx context.Context, t *target) error {
+			s.setRun(phaseRemoveIndexes, "dropIndex", func(ctx context.Context, t *target) error {
 				return errorOf(t.service.DropIndex(ctx, t.call, collection, x.Name))
 			})
-			if constrains(x) || declaredNames[x.Name] {
+			if isConstraint(x) || declaredNames[x.Name] {
 				s.phase = phaseRemoveConflicts
 			}
 			if x.Unique {
@@ -104,13 +104,13 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 			continue
 		}
 		s := p.add(definition.Create, o, []string{section, collection, "indexes", strconv.Itoa(i)}, nil)
-		s.does(in, "createIndex", func(ctx context.Context, t *target) error {
+		s.setRun(stepPhase, "createIndex", func(ctx context.Context, t *target) error {
 			return errorOf(t.service.CreateIndex(ctx, t.call, collection, api.IndexRequest(indexSpec(x))))
 		})
-		if constrains(x) && p.mayLoseData(kindCollection, collection) {
-			if s.phase = max(in, phaseTighten); x.Type == schema.TTL {
+		if isConstraint(x) && p.mayLoseData(kindCollection, collection) {
+			if s.phase = max(stepPhase, phaseTighten); x.Type == schema.TTL {
 				s.Destructive = "existing documents expire"
-			} else if !p.migrates {
+			} else if !p.hasMigrations {
 				s.check = func(ctx context.Context) error {
 					return checkUnique(ctx, p.target.call.Fabric, collection, indexSpec(x))
 				}
@@ -121,13 +121,13 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 
 // checkUnique refuses a unique index that the documents of a collection break.
 func checkUnique(ctx context.Context, f *fabric.Fabric, collection string, spec fabric.IndexSpec) error {
-	holders, x := map[string]string{}, fabric.Index{IndexSpec: spec}
+	keyByEntry, x := map[string]string{}, fabric.Index{IndexSpec: spec}
 	return eachDocument(ctx, f, collection, func(key string, doc value.Value) error {
 		for _, entry := range index.Entries(&x, doc, key) {
-			if holder, taken := holders[string(entry)]; taken {
+			if holder, taken := keyByEntry[string(entry)]; taken {
 				return api.Fail(api.BadParameter, "the documents %q and %q have the same value: correct them in a migration", holder, key)
 			}
-			holders[string(entry)] = strings.Clone(key)
+			keyByEntry[string(entry)] = strings.Clone(key)
 		}
 		return nil
 	})

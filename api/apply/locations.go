@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// This file has what an apply must consider because its fabric has other locations and machines.
+// This file handles the parts of an apply that involve other locations and machines.
 
 // catchUpTimeout bounds each wait for the writes of other locations.
 const catchUpTimeout = 5 * time.Second
@@ -56,8 +56,8 @@ func (t *target) hasLinkDown(ctx context.Context) bool {
 	return err != nil || slices.ContainsFunc(state.Links, func(l api.Link) bool { return l.State != "up" })
 }
 
-// livePlan is newPlan for the real fabric, which remembers earlier applies.
-func livePlan(t *target, have, want *contents, stored *record) *plan {
+// newLivePlan is newPlan for the real fabric, which remembers earlier applies.
+func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 	p := newPlan(t, have, want, stored.Managed)
 	p.stored, p.local, p.leftElsewhere = stored, have.localObjects(), map[string]bool{}
 	for _, o := range stored.Local[t.service.Local().Name] {
@@ -84,14 +84,15 @@ func livePlan(t *target, have, want *contents, stored *record) *plan {
 
 // mayLoseData reports whether a collection or stream may have contents at any location.
 func (p *plan) mayLoseData(kind, name string) bool {
-	if p.newlyPlaced[ownerOf(name)] { // holdsData assumes that every placed collection has rows
+	if p.newlyPlaced[sourceCollection(name)] { // mayHoldData assumes that every placed collection has rows
 		return false
 	}
-	return p.target.holdsData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
+	return p.target.mayHoldData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 
-// rolesPositionName is the key for the system fabric's version vector after the last change of a role or region. Those replicate apart from
-// the apply lock, so the next lock holder waits for this vector before it compares a definition with them.
+// rolesPositionName is the key for the system fabric's version vector after the last change of a role or region. Those
+// replicate independently of the apply lock, so the next lock holder waits for this vector before it compares a definition with
+// them.
 const rolesPositionName = "roles"
 
 func (t *target) storeRolesPosition(ctx context.Context, lock *applylock.Lock) error {
@@ -137,7 +138,7 @@ func (t *target) catchUpOnDelegate(ctx context.Context) bool {
 
 // hasApplied reports whether an apply of a plan would change nothing, not even the record.
 func (t *target) hasApplied(p *plan) bool {
-	if len(p.steps) > 0 || len(p.problems) > 0 || !bytes.Equal(p.record(p.want.objects()), encode(p.stored)) {
+	if len(p.steps) > 0 || len(p.problems) > 0 || !bytes.Equal(p.encodeRecord(p.want.objects()), encode(p.stored)) {
 		return false
 	}
 	last, err := applylock.Read(t.call.Fabric, t.service.Now())

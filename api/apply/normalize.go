@@ -26,14 +26,14 @@ func (p *problems) addf(path []string, format string, args ...any) {
 // add records an error unless it is nil.
 func (p *problems) add(err error, path ...string) {
 	var (
-		inMember *memberError
-		ofVerb   *api.Error
+		memberErr *memberError
+		apiErr    *api.Error
 	)
 	switch {
-	case errors.As(err, &inMember):
-		p.add(inMember.error, slices.Concat(path, inMember.path)...)
-	case errors.As(err, &ofVerb):
-		p.addf(path, "%s", strings.TrimPrefix(ofVerb.Message, errcode.Lookup(api.BadParameter).Text+": "))
+	case errors.As(err, &memberErr):
+		p.add(memberErr.error, slices.Concat(path, memberErr.path)...)
+	case errors.As(err, &apiErr):
+		p.addf(path, "%s", strings.TrimPrefix(apiErr.Message, errcode.Lookup(api.BadParameter).Text+": "))
 	case err != nil:
 		p.addf(path, "%v", err)
 	}
@@ -45,8 +45,8 @@ type memberError struct {
 	path []string
 }
 
-// at adds to an error the path of the member that caused it. It returns nil for nil.
-func at(err error, path ...string) error {
+// withPath adds to an error the path of the member that caused it. It returns nil for nil.
+func withPath(err error, path ...string) error {
 	if err == nil {
 		return nil
 	}
@@ -56,11 +56,11 @@ func at(err error, path ...string) error {
 // normalize brings a definition into the form in which the fabric would return it. It changes the maps of its argument.
 func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.Problem) {
 	var found problems
-	normalizeAll(&found, "regions", d.Regions, normalRegion)
-	normalizeAll(&found, "collections", d.Collections, normalCollection)
-	normalizeAll(&found, "streams", d.Streams, normalStream)
-	normalizeAll(&found, "roles", d.Roles, func(_ string, r definition.Role) (definition.Role, error) { return normalRole(c, d, r) })
-	normalizeAll(&found, "issuers", d.Issuers, normalIssuer)
+	normalizeAll(&found, "regions", d.Regions, normalizeRegion)
+	normalizeAll(&found, "collections", d.Collections, normalizeCollection)
+	normalizeAll(&found, "streams", d.Streams, normalizeStream)
+	normalizeAll(&found, "roles", d.Roles, func(_ string, r definition.Role) (definition.Role, error) { return normalizeRole(c, d, r) })
+	normalizeAll(&found, "issuers", d.Issuers, normalizeIssuer)
 	normalizeAll(&found, "graphs", d.Graphs, func(name string, g definition.Graph) (definition.Graph, error) {
 		return graphOf(graphRequest(name, g)), nil
 	})
@@ -72,13 +72,13 @@ func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.P
 	})
 	normalizeAll(&found, "functions", d.Functions, func(name string, f definition.Function) (definition.Function, error) {
 		if f.Attempts != 0 && f.Stream == "" && f.Schedule == "" {
-			return f, at(errors.New("attempts needs a stream or a schedule"), "attempts")
+			return f, withPath(errors.New("attempts needs a stream or a schedule"), "attempts")
 		}
 		fn, err := deployRequest(name, f).Normalize(c, "")
 		return functionOf(&fn, f.Code, f.SourceMap), err
 	})
 	normalizeAll(&found, "pipelines", d.Pipelines, func(name string, p definition.Pipeline) (definition.Pipeline, error) {
-		p.Active = optOut(enabled(p.Active))
+		p.Active = nilIfTrue(trueIfNil(p.Active))
 		for _, input := range pipelineTargets(name, p.Program) {
 			publisher, ok := rows.PublisherOf(input)
 			if coll, declared := d.Collections[publisher]; ok && declared {
@@ -95,28 +95,28 @@ func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.P
 }
 
 func normalizeAll[T any](found *problems, section string, objects map[string]T, normal func(name string, object T) (T, error)) {
-	for _, name := range names(objects) {
+	for _, name := range sortedKeys(objects) {
 		var err error
 		objects[name], err = normal(name, objects[name])
 		found.add(err, section, name)
 	}
 }
 
-func normalRole(c *api.Call, d *definition.Definition, r definition.Role) (definition.Role, error) {
+func normalizeRole(c *api.Call, d *definition.Definition, r definition.Role) (definition.Role, error) {
 	parsed, err := policy.ParseRole(valueOf(r))
 	if err != nil {
 		return r, err
 	}
 	if implied := parsed.Review(policy.Catalog{}).Readable; len(implied) > 0 {
-		place := "fields"
-		if has(r.Rows, implied[0]) {
-			place = "rows"
+		section := "fields"
+		if hasKey(r.Rows, implied[0]) {
+			section = "rows"
 		}
-		declared := slices.Concat(names(d.Collections), names(d.Streams), names(d.Materialized))
-		if _, exists := c.Fabric.Collection(implied[0]); !exists && !slices.Contains(declared, implied[0]) && implied[0] != "*" && !isEvents(implied[0]) {
-			return r, at(errUndeclared(implied[0], declared), place, implied[0])
+		declared := slices.Concat(sortedKeys(d.Collections), sortedKeys(d.Streams), sortedKeys(d.Materialized))
+		if _, exists := c.Fabric.Collection(implied[0]); !exists && !slices.Contains(declared, implied[0]) && implied[0] != "*" && !isEventStream(implied[0]) {
+			return r, withPath(errUndeclared(implied[0], declared), section, implied[0])
 		}
-		return r, at(fmt.Errorf(`this entry alone grants read access to %q; name the right under "collections" to confirm it, or [] for none`, implied[0]), place, implied[0])
+		return r, withPath(fmt.Errorf(`this entry alone grants read access to %q; name the right under "collections" to confirm it, or [] for none`, implied[0]), section, implied[0])
 	}
 	return convert[definition.Role](parsed.Value())
 }
@@ -128,7 +128,7 @@ func errUndeclared(name string, declared []string) error {
 	return fmt.Errorf("the collection or stream %q is not declared", name)
 }
 
-func normalIssuer(name string, declared definition.Issuer) (definition.Issuer, error) {
+func normalizeIssuer(name string, declared definition.Issuer) (definition.Issuer, error) {
 	d, err := convert[api.Issuer](declared)
 	if err == nil {
 		d, err = d.Check(name)

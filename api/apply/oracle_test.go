@@ -55,7 +55,7 @@ func (o *oracle) placements() {
 		}
 	}
 	held := regions.Placements()
-	for _, name := range slices.Concat(names(o.d.Collections), names(o.d.Streams)) {
+	for _, name := range slices.Concat(sortedKeys(o.d.Collections), sortedKeys(o.d.Streams)) {
 		o.declares("placement", name, string(encode(cmp.Or(o.d.Collections[name].Placement, o.d.Streams[name].Placement))))
 		o.holds("placement", name, string(encode(held[name])))
 	}
@@ -77,8 +77,8 @@ func (o *oracle) collections() {
 	for name, c := range o.d.Collections {
 		strong := c.Strong.Bool() || c.Strong.Kind() == value.KindObject
 		o.declares("collection", name, c.Type == "edge", c.Type == "keyvalue", !c.TimeSeries.IsNull(), c.Local, c.Events, c.Expiration, c.AllowAsync,
-			c.WaitForSync || strong || len(c.Invariants.Unique) > 0, c.Consistency, cmp.Or(c.KeyOptions.Type, "traditional"), c.KeyOptions.Offset, names(c.CRDT))
-		o.declares("promises", name, strong, sortedSet(slices.Concat(c.Invariants.Unique...)), sortedSet(c.Invariants.Check), names(c.Invariants.Reference))
+			c.WaitForSync || strong || len(c.Invariants.Unique) > 0, c.Consistency, cmp.Or(c.KeyOptions.Type, "traditional"), c.KeyOptions.Offset, sortedKeys(c.CRDT))
+		o.declares("promises", name, strong, sortedSet(slices.Concat(c.Invariants.Unique...)), sortedSet(c.Invariants.Check), sortedKeys(c.Invariants.Reference))
 		level, hasLevel := c.Schema.Get("level")
 		if rule, _ := c.Schema.Get("rule"); hasLevel {
 			o.declares("schema", name, rule, level.Str())
@@ -93,7 +93,7 @@ func (o *oracle) collections() {
 			continue
 		}
 		o.holds("collection", c.Name, c.Type == fabric.EdgeCollection, c.Model == api.ModelKV, c.Series != nil, c.Local, c.Events, c.Expires, c.AllowAsync,
-			c.WaitForSync, c.Extra["consistency"], cmp.Or(c.Keys.Type, "traditional"), c.Keys.Offset, names(membersOf(c.Declared.Value())))
+			c.WaitForSync, c.Extra["consistency"], cmp.Or(c.Keys.Type, "traditional"), c.Keys.Offset, sortedKeys(membersOf(c.Declared.Value())))
 		var references []string
 		for _, r := range c.Promises.Reference {
 			references = append(references, r.Field)
@@ -217,7 +217,7 @@ func (o *oracle) endUsers() {
 	roles, err := o.access.Roles(o.tenant, o.name)
 	o.must(err)
 	for _, r := range roles {
-		if rules := membersOf(r.Rules); !access.BuiltIn(r.Name) {
+		if rules := membersOf(r.Rules); !access.IsBuiltInRole(r.Name) {
 			o.holds("role", r.Name, membersOf(rules["rows"]), membersOf(rules["fields"]), membersOf(rules["workers"]))
 			for _, m := range rules["collections"].Members() {
 				o.holds("right", r.Name, m.Name, m.Value.Len())

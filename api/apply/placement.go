@@ -30,7 +30,7 @@ func checkPlacement(p *definition.Placement) error {
 	if p == nil {
 		return nil
 	}
-	return at(placementRequest(p).Validate(), "placement")
+	return withPath(placementRequest(p).Validate(), "placement")
 }
 
 func placementDetails(p *definition.Placement) []string {
@@ -56,8 +56,8 @@ func (c *contents) placements() map[string]*definition.Placement {
 	return out
 }
 
-// ownerOf returns the collection of a stream of events, and any other name as it is.
-func ownerOf(name string) string {
+// sourceCollection maps the name of a change stream to that of its collection, and returns other names unchanged.
+func sourceCollection(name string) string {
 	if publisher, ok := rows.PublisherOf(name); ok {
 		return publisher
 	}
@@ -65,7 +65,7 @@ func ownerOf(name string) string {
 }
 
 func (c *contents) isPlaced(name string) bool {
-	return c.Collections[ownerOf(name)].Placement != nil || c.Streams[name].Placement != nil
+	return c.Collections[sourceCollection(name)].Placement != nil || c.Streams[name].Placement != nil
 }
 
 func (c *contents) usesRegions() bool { return len(c.Regions)+len(c.placements()) > 0 }

@@ -39,12 +39,12 @@ const (
 	phaseFinalRoles // drops the entries that denied access to collections until their removal
 )
 
-// step is a change with the means to make it.
+// step is a planned change and the function that performs it.
 type step struct {
 	definition.Change
-	path      []string // of the declaration
+	path      []string // where the object is declared in the definition
 	phase     phase
-	operation string // the id under which run is authorised and audited; empty if run calls target.do itself
+	operation string // the id under which run is authorised and audited; empty if run calls target.runOperation itself
 	run       func(context.Context, *target) error
 	// liveOnly keeps a rehearsal from calling run, because the plan has checked the step in another way.
 	liveOnly bool
@@ -52,8 +52,9 @@ type step struct {
 	check func(context.Context) error
 }
 
-func (s *step) does(in phase, operation string, run func(context.Context, *target) error) {
-	s.phase, s.operation, s.run = in, operation, run
+// setRun sets when the step runs, the operation under which it is authorised, and its work.
+func (s *step) setRun(stepPhase phase, operation string, run func(context.Context, *target) error) {
+	s.phase, s.operation, s.run = stepPhase, operation, run
 }
 
 // plan has the steps that turn the current contents of a fabric (have) into the declared ones (want).
@@ -68,15 +69,15 @@ type plan struct {
 	local         map[definition.Object]bool // the present and the declared objects that are not replicated
 	leftElsewhere map[string]bool            // local collections and streams that are no longer declared, and that other locations still have
 	newlyPlaced   map[string]bool            // the placed collections and streams that this apply creates, in any of its requests
-	partialView   bool                       // what is empty here may have contents at an unreachable location
+	partialView   bool                       // a location is unreachable, and may have data in collections that are empty here
 
-	steps     []*step
-	problems  problems
-	unmanaged []definition.Object
-	adopted   []definition.Object // see Difference.Adopted
-	migrates  bool                // migrations are pending
-	seeds     map[string]int      // pending seed documents by collection
-	run       *execution          // set while the steps run on the real fabric
+	steps         []*step
+	problems      problems
+	unmanaged     []definition.Object
+	adopted       []definition.Object // see Difference.Adopted
+	hasMigrations bool                // migrations are pending
+	seeds         map[string]int      // pending seed documents by collection
+	run           *execution          // set while the steps run on the real fabric
 }
 
 func newPlan(t *target, have, want *contents, managed []definition.Object) *plan {
@@ -118,44 +119,44 @@ func (p *plan) add(action string, o definition.Object, path, details []string) *
 	return s
 }
 
-// puts adds a step for each declared object of a kind that is missing or differs.
-func puts[T any](p *plan, kind, section string, have, want map[string]T) (out []*step) {
-	for _, name := range names(want) {
+// planUpserts adds a step for each declared object of a kind that is missing or differs.
+func planUpserts[T any](p *plan, kind, section string, have, want map[string]T) (out []*step) {
+	for _, name := range sortedKeys(want) {
 		if old, exists := have[name]; !exists {
 			out = append(out, p.add(definition.Create, object(kind, name), []string{section, name}, nil))
-		} else if !same(old, want[name]) {
+		} else if !equalJSON(old, want[name]) {
 			out = append(out, p.add(definition.Update, object(kind, name), []string{section, name}, differences(old, want[name])))
 		}
 	}
 	return out
 }
 
-// removals adds a step for each managed object of a kind that is no longer declared.
-func removals[T any](p *plan, kind, section string, have, want map[string]T) (out []*step) {
-	for _, name := range names(have) {
-		if o := object(kind, name); !has(want, name) && p.obsolete(o) {
+// planRemovals adds a step for each managed object of a kind that is no longer declared.
+func planRemovals[T any](p *plan, kind, section string, have, want map[string]T) (out []*step) {
+	for _, name := range sortedKeys(have) {
+		if o := object(kind, name); !hasKey(want, name) && p.classifyUndeclared(o) {
 			out = append(out, p.add(definition.Remove, o, []string{section, name}, nil))
 		}
 	}
 	return out
 }
 
-// obsolete reports whether an undeclared object is to be removed. Otherwise it lists the object as unmanaged, unless it exists only
+// classifyUndeclared reports whether an undeclared object is to be removed. Otherwise it lists the object as unmanaged, unless it exists only
 // for another object, as the output of a pipeline does.
-func (p *plan) obsolete(o definition.Object) bool {
+func (p *plan) classifyUndeclared(o definition.Object) bool {
 	switch {
-	case o.Kind == kindStream && isEvents(o.Name): // it goes with the option of its collection
+	case o.Kind == kindStream && isEventStream(o.Name): // it is removed by turning off the events of its collection
 	case p.managed[o]:
 		return true
-	case (o.Kind == kindStream || o.Kind == kindCollection) && (p.have.implied[o.Name] || p.have.outputs[o.Name]):
+	case (o.Kind == kindStream || o.Kind == kindCollection) && (p.have.implicit[o.Name] || p.have.outputs[o.Name]):
 	default:
 		p.unmanaged = append(p.unmanaged, o)
 	}
 	return false
 }
 
-// remaining returns the objects of a kind that the fabric holds after the plan.
-func remaining[T any](p *plan, kind string, have, want map[string]T) map[string]T {
+// objectsAfter returns the objects of a kind that the fabric holds after the plan.
+func objectsAfter[T any](p *plan, kind string, have, want map[string]T) map[string]T {
 	out := map[string]T{}
 	maps.Copy(out, have)
 	maps.DeleteFunc(out, func(name string, _ T) bool { return p.managed[object(kind, name)] })
@@ -174,7 +175,7 @@ func (p *plan) checkKind(kind, section, name string) {
 
 // checkUnaltered refuses differences in members that are fixed when an object is created.
 func checkUnaltered[T any](p *plan, path []string, have, want T, members ...string) {
-	if same(have, want) {
+	if equalJSON(have, want) {
 		return
 	}
 	before, after := membersOf(valueOf(have)), membersOf(valueOf(want))
@@ -183,7 +184,7 @@ func checkUnaltered[T any](p *plan, path []string, have, want T, members ...stri
 			continue
 		}
 		current := "the default"
-		if has(before, name) {
+		if hasKey(before, name) {
 			current = before[name].String()
 		}
 		p.problems.addf(append(slices.Clone(path), name), "%s cannot be altered, and the fabric has %s: keep that, or use a new name", name, current)

@@ -57,7 +57,7 @@ func TestRandomProjects(t *testing.T) {
 			}
 			fresh := newWorldOfThree(t)
 			fresh.must(errorOf(fresh.apply(b)))
-			if got, want := comparablePull(w), comparablePull(fresh); !same(got, want) {
+			if got, want := comparablePull(w), comparablePull(fresh); !equalJSON(got, want) {
 				t.Errorf("after A and B: %s\nafter B alone: %s", encode(got), encode(want))
 			}
 			pulled := requestOf(w.pull())
@@ -76,8 +76,8 @@ func TestRandomProjects(t *testing.T) {
 // interrupt stops an apply before or after one of its verbs.
 func (w *world) interrupt(r Request, verbs int, after bool) {
 	_, err := w.apply(r, func(a *Application) {
-		do := a.live.do
-		a.live.do = func(id, resource string, verb func() error) (err error) {
+		do := a.live.runOperation
+		a.live.runOperation = func(id, resource string, verb func() error) (err error) {
 			if verbs--; verbs >= 0 || after {
 				err = do(id, resource, verb)
 			}
@@ -98,7 +98,7 @@ func (w *world) interrupt(r Request, verbs int, after bool) {
 func (w *world) applyOrRefuse(r Request) bool {
 	before, status := w.pull(), w.status()
 	_, err := w.apply(r)
-	if err != nil && (!strings.Contains(err.Error(), "cannot be altered") || !same(before, w.pull()) || !same(status, w.status())) {
+	if err != nil && (!strings.Contains(err.Error(), "cannot be altered") || !equalJSON(before, w.pull()) || !equalJSON(status, w.status())) {
 		w.t.Fatalf("not a clean refusal: %v", err)
 	}
 	return err == nil
@@ -111,7 +111,7 @@ func comparablePull(w *world) *definition.Definition {
 	maps.DeleteFunc(d.Streams, func(name string, _ definition.Stream) bool {
 		return name == "copies" || name == "others" || strings.HasSuffix(name, "-schedule")
 	})
-	for _, name := range slices.Concat(names(d.Collections), names(d.Materialized)) {
+	for _, name := range slices.Concat(sortedKeys(d.Collections), sortedKeys(d.Materialized)) {
 		for _, list := range [][]definition.Index{d.Collections[name].Indexes, d.Materialized[name].Indexes} {
 			for i := range list {
 				list[i].Name = ""

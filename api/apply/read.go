@@ -27,9 +27,9 @@ type target struct {
 	service   *api.Service
 	call      *api.Call
 	rehearsal bool
-	copying   bool // a rehearsal is receiving the stored objects of the real fabric
-	// do runs a verb as the operation with an id, so that denials, limits and the audit log apply to it.
-	do func(id, resource string, verb func() error) error
+	copying   bool // set while the real fabric's objects are being copied into the rehearsal
+	// runOperation runs verb under an operation id, so that role denials, limits and the audit log apply to it.
+	runOperation func(id, resource string, verb func() error) error
 }
 
 func (t *target) migrations() functions.Migrations {
@@ -45,7 +45,7 @@ func (t *target) runnerEnv() compute.Env {
 
 // admit refuses an operation that a role of the caller denies, or for which the tenant has no storage left.
 func (t *target) admit(id string) error {
-	if !t.call.Rights.Operation(id) {
+	if !t.call.Rights.AllowsOperation(id) {
 		return api.Fail(api.Forbidden, "a role of the caller denies the operation %s", id)
 	}
 	if operation.Find(id).Grows() {
@@ -63,7 +63,7 @@ func (t *target) perform(ctx context.Context, s *step) error {
 	if operation.Find(s.operation).Scope == operation.OfFabric {
 		resource = t.call.FabricName
 	}
-	return t.do(s.operation, resource, func() error {
+	return t.runOperation(s.operation, resource, func() error {
 		if t.rehearsal && s.liveOnly {
 			return nil
 		}
@@ -71,8 +71,8 @@ func (t *target) perform(ctx context.Context, s *step) error {
 	})
 }
 
-// holdsData reports whether a collection or stream may have contents.
-func (t *target) holdsData(name string) bool {
+// mayHoldData reports whether a collection or stream may have contents.
+func (t *target) mayHoldData(name string) bool {
 	v := t.call.Fabric.View()
 	defer func() { _ = v.Close() }()
 	coll, ok := v.Collection(name)
@@ -91,7 +91,7 @@ func (t *target) collections() []fabric.Collection {
 
 // read returns what the fabric holds.
 func (t *target) read(ctx context.Context) (*contents, error) {
-	c := &contents{implied: map[string]bool{stream.TopicsStream: true}, outputs: map[string]bool{}}
+	c := &contents{implicit: map[string]bool{stream.TopicsStream: true}, outputs: map[string]bool{}}
 	for _, part := range []func(context.Context, *contents) error{t.readRegions, t.readCollections, t.readQueries, t.readFunctions, t.readPipelines, t.readRoles, t.readEndUsers} {
 		if err := part(ctx, c); err != nil {
 			return nil, api.AsError(err)
@@ -114,8 +114,8 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 		if err != nil {
 			return err
 		}
-		if optIn := coll.Name == stream.LogStream || coll.Name == stream.MetricStream; isEvents(coll.Name) || !optIn && len(stream.Sources(&coll)) > 0 {
-			c.implied[coll.Name] = true
+		if optIn := coll.Name == stream.LogStream || coll.Name == stream.MetricStream; isEventStream(coll.Name) || !optIn && len(stream.Sources(&coll)) > 0 {
+			c.implicit[coll.Name] = true
 		}
 	}
 	graphs, err := t.service.Graphs(ctx, t.call)
@@ -126,9 +126,9 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 }
 
 func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (definition.Stream, error) {
-	out := definition.Stream{Local: coll.Local && !isEvents(coll.Name), Retention: retentionText(coll.Stream.Retention), Compact: coll.Stream.Compact != 0,
+	out := definition.Stream{Local: coll.Local && !isEventStream(coll.Name), Retention: retentionText(coll.Stream.Retention), Compact: coll.Stream.Compact != 0,
 		Subscriptions: map[string]definition.Subscription{}}
-	if !isEvents(coll.Name) {
+	if !isEventStream(coll.Name) {
 		out.Placement = placementOf(coll.Placement)
 	}
 	if coll.Placement != nil { // its subscriptions are in the regions
@@ -137,7 +137,7 @@ func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (defin
 	list, err := t.streams().Subscriptions(ctx, t.call, coll.Name)
 	for _, s := range list {
 		if !s.Worker && s.Filter == "" && !api.IsSessionSubscription(s.Name) {
-			out.Subscriptions[s.Name] = normalSubscription(coll.Name, s.Name, definition.Subscription{Type: s.Type, Scope: s.Scope,
+			out.Subscriptions[s.Name] = normalizeSubscription(coll.Name, s.Name, definition.Subscription{Type: s.Type, Scope: s.Scope,
 				AckTimeout: s.AckTimeout, RetryDelay: s.RetryDelay, Attempts: s.Attempts, DeadLetter: s.DeadLetter, Private: s.Private})
 		}
 	}
@@ -172,7 +172,7 @@ func (t *target) readFunctions(ctx context.Context, c *contents) error {
 			return err
 		}
 		c.Functions[fn.Name] = functionOf(&fn, text, code.SourceMap)
-		c.implied[fn.Name+trigger.ScheduleSuffix] = has(c.Streams, fn.Name+trigger.ScheduleSuffix)
+		c.implicit[fn.Name+trigger.ScheduleSuffix] = hasKey(c.Streams, fn.Name+trigger.ScheduleSuffix)
 	}
 	secrets, err := t.functions().Secrets(t.call)
 	for _, s := range secrets {
@@ -185,10 +185,10 @@ func (t *target) readPipelines(_ context.Context, c *contents) error {
 	list, err := pipelinerunner.List(t.call.Fabric)
 	c.Pipelines = map[string]definition.Pipeline{}
 	for _, d := range list {
-		c.Pipelines[d.Name] = definition.Pipeline{Program: d.Text, Active: optOut(!d.Stopped), Locations: d.LocationNames()}
+		c.Pipelines[d.Name] = definition.Pipeline{Program: d.Text, Active: nilIfTrue(!d.Stopped), Locations: d.LocationNames()}
 		for _, name := range pipelineTargets(d.Name, d.Text) {
 			if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, name) {
-				c.implied[name] = true
+				c.implicit[name] = true
 			}
 			c.outputs[strings.TrimSuffix(name, rows.EventsOf(""))] = true
 		}
@@ -203,7 +203,7 @@ func (t *target) readRoles(ctx context.Context, c *contents) error {
 	}
 	c.Roles = map[string]definition.Role{}
 	for _, r := range list {
-		if access.BuiltIn(r.Name) {
+		if access.IsBuiltInRole(r.Name) {
 			continue
 		}
 		role, err := convert[definition.Role](r.Rules)

@@ -16,18 +16,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// danglingReferences finds the objects that name others which the contents lack. Most verbs tolerate that, because single
-// requests come in any order.
+// danglingReferences finds references to objects that c lacks. Most API calls tolerate them, because separate requests can come in any order.
 func danglingReferences(ctx context.Context, t *target, c *contents) (found problems) {
 	secrets := setOf(c.Secrets)
 	exists := map[string]func(string) bool{
 		kindCollection: func(name string) bool { return name == "" || strings.HasPrefix(name, "_") || c.kindOf(name) != "" },
-		kindRole:       func(name string) bool { return has(c.Roles, name) || access.BuiltIn(name) },
+		kindRole:       func(name string) bool { return hasKey(c.Roles, name) || access.IsBuiltInRole(name) },
 		kindSecret:     func(name string) bool { return secrets[name] },
-		kindQuery:      func(name string) bool { return has(c.Queries, name) },
+		kindQuery:      func(name string) bool { return hasKey(c.Queries, name) },
 	}
 	exists[kindStream] = exists[kindCollection]
-	need := func(kind string, list []string, path ...string) {
+	require := func(kind string, list []string, path ...string) {
 		for _, name := range sortedSet(list) {
 			if !exists[kind](name) {
 				found.addf(path, "it needs the %s %q, which is not declared", kind, name)
@@ -35,30 +34,30 @@ func danglingReferences(ctx context.Context, t *target, c *contents) (found prob
 		}
 	}
 	for name, g := range c.Graphs {
-		need(kindCollection, graphCollections(g), "graphs", name)
+		require(kindCollection, graphCollections(g), "graphs", name)
 	}
 	for parent, s := range c.Streams {
 		for name, subscription := range s.Subscriptions {
-			need(kindStream, []string{subscription.DeadLetter}, "streams", parent, "subscriptions", name, "deadLetter")
+			require(kindStream, []string{subscription.DeadLetter}, "streams", parent, "subscriptions", name, "deadLetter")
 		}
 	}
 	for name, f := range c.Functions {
-		need(kindStream, []string{f.Stream}, "functions", name, "stream")
-		need(kindRole, f.Roles, "functions", name, "roles")
-		need(kindRole, f.Tickets, "functions", name, "tickets")
-		need(kindSecret, f.Secrets, "functions", name, "secrets")
+		require(kindStream, []string{f.Stream}, "functions", name, "stream")
+		require(kindRole, f.Roles, "functions", name, "roles")
+		require(kindRole, f.Tickets, "functions", name, "tickets")
+		require(kindSecret, f.Secrets, "functions", name, "secrets")
 	}
 	for name, p := range c.Pipelines {
 		d := pipelinerunner.Definition{Name: name, Text: p.Program}
-		provided := func(target string) bool { return c.implied[target] && pipelinerunner.IsOwnStream(name, target) } // it may exist only in regions
-		need(kindCollection, slices.DeleteFunc(pipelineTargets(name, p.Program), provided), "pipelines", name)
-		need(kindQuery, d.Grant().Queries, "pipelines", name)
-		need(kindSecret, d.Secrets(), "pipelines", name)
+		provided := func(target string) bool { return c.implicit[target] && pipelinerunner.IsOwnStream(name, target) } // it may exist only in regions
+		require(kindCollection, slices.DeleteFunc(pipelineTargets(name, p.Program), provided), "pipelines", name)
+		require(kindQuery, d.Grant().Queries, "pipelines", name)
+		require(kindSecret, d.Secrets(), "pipelines", name)
 	}
 	for name, declared := range c.Issuers {
 		d, err := convert[api.Issuer](declared)
 		found.add(err, "issuers", name)
-		need(kindRole, d.RoleNames(), "issuers", name)
+		require(kindRole, d.RoleNames(), "issuers", name)
 	}
 	for name, q := range c.Queries {
 		found.add(checkQueryNames(ctx, t, q), "queries", name)
@@ -79,7 +78,7 @@ func checkQueryNames(ctx context.Context, t *target, q definition.Query) error {
 	}
 	bind := map[string]value.Value{}
 	for _, name := range parsed.BindVars {
-		bind[name] = value.Int(1) // errors that come from this stand-in have other codes
+		bind[name] = value.Int(1) // a placeholder; the errors that it can cause have other codes than those below
 	}
 	maps.Copy(bind, q.Parameters)
 	_, _, err = t.service.Explain(ctx, t.call, &api.QueryRequest{Text: q.Query, Bind: objectOf(bind)}, false)
@@ -91,7 +90,7 @@ func checkQueryNames(ctx context.Context, t *target, q definition.Query) error {
 
 func reviewRoles(t *target, c *contents) (found problems) {
 	declared := rolereview.Declared{Collections: map[string]rolereview.Collection{}, Operations: operation.Denials(),
-		Workers: slices.Concat(names(c.Queries), names(c.Functions), names(c.Pipelines))}
+		Workers: slices.Concat(sortedKeys(c.Queries), sortedKeys(c.Functions), sortedKeys(c.Pipelines))}
 	for _, coll := range t.collections() {
 		declared.Collections[coll.Name] = membership.Describe(&coll)
 	}
@@ -100,10 +99,10 @@ func reviewRoles(t *target, c *contents) (found problems) {
 		for _, text := range rolereview.Check(valueOf(r), declared).Problems {
 			found.addf([]string{"roles", name}, "%s", text)
 		}
-		for place, entries := range map[string]map[string]value.Value{"collections": r.Collections, "fields": r.Fields, "rows": r.Rows} {
+		for section, entries := range map[string]map[string]value.Value{"collections": r.Collections, "fields": r.Fields, "rows": r.Rows} {
 			for collection := range entries {
-				if collection != "*" && !strings.HasPrefix(collection, "_") && !c.implied[collection] && c.kindOf(collection) == "" {
-					found.addf([]string{"roles", name, place, collection}, "the collection or stream %q is not declared", collection)
+				if collection != "*" && !strings.HasPrefix(collection, "_") && !c.implicit[collection] && c.kindOf(collection) == "" {
+					found.addf([]string{"roles", name, section, collection}, "the collection or stream %q is not declared", collection)
 				}
 			}
 		}

@@ -32,19 +32,19 @@ func (t *target) locations(ctx context.Context) []string {
 
 // regionOf returns the normal form of a region.
 func regionOf(r region.Region) definition.Region {
-	return definition.Region{Locations: orEmpty(sortedSet(r.Locations)), Outside: string(omit(r.Outside, region.Refuse)), Public: sortedSet(r.Public)}
+	return definition.Region{Locations: orEmpty(sortedSet(r.Locations)), Outside: string(omitDefault(r.Outside, region.Refuse)), Public: sortedSet(r.Public)}
 }
 
-func normalRegion(name string, r definition.Region) (definition.Region, error) {
+func normalizeRegion(name string, r definition.Region) (definition.Region, error) {
 	r = regionOf(region.Region{Locations: r.Locations, Outside: policyOf(r), Public: r.Public})
-	return r, cmp.Or(region.CheckName(name), regionChange(definition.Region{}, r).Check(), at(regional.Change{Locations: r.Locations}.Check(), "locations"))
+	return r, cmp.Or(region.CheckName(name), regionChange(definition.Region{}, r).Check(), withPath(regional.Change{Locations: r.Locations}.Check(), "locations"))
 }
 
 func policyOf(r definition.Region) region.Policy {
 	return cmp.Or(region.Policy(r.Outside), region.Refuse)
 }
 
-// regionChange leaves equal locations out, because only root may name them in an update.
+// regionChange returns the update between two regions. It omits unchanged locations, because only root may set them in an update.
 func regionChange(from, to definition.Region) regional.Change {
 	change := regional.Change{Outside: new(policyOf(to)), Public: orEmpty(to.Public)}
 	if !slices.Equal(from.Locations, to.Locations) {
@@ -56,9 +56,9 @@ func regionChange(from, to definition.Region) regional.Change {
 // regionPlanner adds the steps for regions to a plan.
 type regionPlanner struct {
 	plan       *plan
-	locations  []string                         // of the fabric
-	placements map[string]*definition.Placement // that the fabric holds after the plan
-	shards     map[string]bool                  // that those placements imply
+	locations  []string                         // the fabric's locations
+	placements map[string]*definition.Placement // the fabric's placements after the plan
+	shards     map[string]bool                  // the shards that those placements imply
 }
 
 func (r regionPlanner) addSteps(ctx context.Context) {
@@ -67,11 +67,11 @@ func (r regionPlanner) addSteps(ctx context.Context) {
 		return
 	}
 	var final contents
-	final.Collections = remaining(p, kindCollection, p.have.Collections, p.want.Collections)
-	final.Streams = remaining(p, kindStream, p.have.Streams, p.want.Streams)
+	final.Collections = objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections)
+	final.Streams = objectsAfter(p, kindStream, p.have.Streams, p.want.Streams)
 	r.locations, r.placements = p.target.locations(ctx), final.placements()
 	r.shards = shardsOf(r.placements)
-	for _, s := range puts(p, kindRegion, "regions", p.have.Regions, p.want.Regions) {
+	for _, s := range planUpserts(p, kindRegion, "regions", p.have.Regions, p.want.Regions) {
 		r.put(s)
 		if r.shards[s.Name] && policyOf(p.want.Regions[s.Name]) != region.Forward {
 			s.warnf("it is a shard, and without outside: forward only its members answer for its rows")
@@ -85,15 +85,15 @@ func (r regionPlanner) remove() {
 	p := r.plan
 	removable := maps.Clone(p.have.Regions)
 	maps.DeleteFunc(removable, func(name string, _ definition.Region) bool { return r.shards[name] })
-	noneLeft := len(r.shards)+len(remaining(p, kindRegion, p.have.Regions, p.want.Regions)) == 0
-	for _, s := range removals(p, kindRegion, "regions", removable, p.want.Regions) {
-		for _, name := range names(r.placements) {
+	noneLeft := len(r.shards)+len(objectsAfter(p, kindRegion, p.have.Regions, p.want.Regions)) == 0
+	for _, s := range planRemovals(p, kindRegion, "regions", removable, p.want.Regions) {
+		for _, name := range sortedKeys(r.placements) {
 			if noneLeft || slices.Contains(r.placements[name].Here, s.Name) {
 				p.problems.addf(s.path, "the placement of %q needs this region: keep the region, or remove both", name)
 			}
 		}
 		s.Destructive = "all documents, messages and erasure receipts in it are lost"
-		s.does(phaseRemoveRegions, "dropRegion", func(ctx context.Context, t *target) error { return t.regions().Drop(ctx, s.Name, false) })
+		s.setRun(phaseRemoveRegions, "dropRegion", func(ctx context.Context, t *target) error { return t.regions().Drop(ctx, s.Name, false) })
 	}
 }
 
@@ -110,10 +110,10 @@ func (r regionPlanner) put(s *step) {
 		if len(want.Public) > 0 {
 			s.Details = append(s.Details, "public: "+strings.Join(want.Public, ", "))
 		}
-		s.does(phaseRegions, "createRegion", func(ctx context.Context, t *target) error { return t.regions().Create(ctx, s.Name, change) })
+		s.setRun(phaseRegions, "createRegion", func(ctx context.Context, t *target) error { return t.regions().Create(ctx, s.Name, change) })
 	} else {
 		s.warnAboutExposure(have, want)
-		s.does(phaseRegions, "updateRegion", func(ctx context.Context, t *target) error {
+		s.setRun(phaseRegions, "updateRegion", func(ctx context.Context, t *target) error {
 			if change.Locations != nil && !p.target.call.Identity.Root() { // a rehearsal calls the verb as root
 				return api.Fail(api.Forbidden, "only the user root may change the locations of region %s", s.Name)
 			}
@@ -121,7 +121,7 @@ func (r regionPlanner) put(s *step) {
 		})
 	}
 	for _, field := range want.Public {
-		if name, _, _ := strings.Cut(field, "."); !isEvents(name) && p.want.kindOf(name) == "" && p.have.kindOf(name) == "" {
+		if name, _, _ := strings.Cut(field, "."); !isEventStream(name) && p.want.kindOf(name) == "" && p.have.kindOf(name) == "" {
 			s.warnf("%s is public, but no collection or stream %q is declared", field, name)
 		}
 	}
@@ -152,7 +152,7 @@ func without(list, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return excluded[item] })
 }
 
-// omitImpliedShards removes the shards that the placements would create as they are.
+// omitImpliedShards removes the unmanaged shards that the placements would create with the same settings.
 func (c *contents) omitImpliedShards(locations []string, managed map[definition.Object]bool) {
 	placements := c.placements()
 	implied := shardsOf(placements)
@@ -162,7 +162,7 @@ func (c *contents) omitImpliedShards(locations []string, managed map[definition.
 		}
 	}
 	maps.DeleteFunc(c.Regions, func(name string, r definition.Region) bool {
-		return implied[name] && !managed[object(kindRegion, name)] && same(r, definition.Region{Locations: locations, Outside: string(region.Forward)})
+		return implied[name] && !managed[object(kindRegion, name)] && equalJSON(r, definition.Region{Locations: locations, Outside: string(region.Forward)})
 	})
 }
 
@@ -171,8 +171,8 @@ func (r *rehearsal) checkPipelines(ctx context.Context, declared map[string]defi
 	if !slices.ContainsFunc(r.plan.steps, func(s *step) bool { return s.phase == phaseRegions }) {
 		return
 	}
-	for _, name := range names(declared) {
-		request := pipelines.DeployRequest{Name: name, Text: declared[name].Program, Active: enabled(declared[name].Active)}
+	for _, name := range sortedKeys(declared) {
+		request := pipelines.DeployRequest{Name: name, Text: declared[name].Program, Active: trueIfNil(declared[name].Active)}
 		r.plan.problems.add(errorOf(pipelines.Of(r.copy.service).Deploy(ctx, r.copy.call, request)), "pipelines", name)
 	}
 }

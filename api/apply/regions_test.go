@@ -39,7 +39,7 @@ func TestExposureIsInThePlan(t *testing.T) {
 		{`["fra"],"public":["b.city"]`, "b.city is public, but"},
 	} {
 		d := w.diff(w.declare(`{"regions":{"eu":{"locations":` + c.settings + `}},` + placedA + `}`))
-		if len(d.Problems) > 0 || !strings.Contains(string(encode(d.Changes)), c.want) || !same(before, w.pull()) {
+		if len(d.Problems) > 0 || !strings.Contains(string(encode(d.Changes)), c.want) || !equalJSON(before, w.pull()) {
 			t.Errorf("%s: %s", c.settings, encode(d))
 		}
 	}
@@ -50,7 +50,7 @@ func TestImpliedShards(t *testing.T) {
 	w := newWorldOfThree(t)
 	w.must(errorOf(w.apply(w.declare(`{"regions":{"s1of2":{"locations":["lon"],"outside":"forward"}},` + shardedCarts + `}`))))
 	w.wantUnchanged(w.declare("{" + shardedCarts + "}"))
-	if s, pulled := w.status(), names(w.pull().Regions); len(s.Drift)+len(s.Unmanaged) > 0 || !slices.Equal(pulled, []string{"s1of2"}) {
+	if s, pulled := w.status(), sortedKeys(w.pull().Regions); len(s.Drift)+len(s.Unmanaged) > 0 || !slices.Equal(pulled, []string{"s1of2"}) {
 		t.Errorf("%s, and the pull has %v", encode(s), pulled)
 	}
 }

@@ -20,13 +20,13 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// rehearsal tries a plan on a copy of its fabric.
+// rehearsal is the dry run of a plan on an in-memory copy of its fabric that has no data.
 type rehearsal struct {
 	plan *plan
 	copy *target
-	// inexact has the objects that could not be copied because the verbs refuse them today, such as a function whose secret
-	// was removed, or a collection with a merge of conflicting declarations.
-	inexact map[definition.Object]bool
+	// uncopied has the objects that the API would now refuse to create, such as a function whose secret was removed, or a
+	// collection that was merged from conflicting declarations.
+	uncopied map[definition.Object]bool
 }
 
 // rehearse runs the steps on a copy of the fabric without its data, and adds what fails to the problems.
@@ -43,17 +43,17 @@ func (p *plan) rehearse(ctx context.Context) error {
 		return err
 	}
 	defer copied.close()
-	t := &target{service: copied.service, call: copied.rootCall(), rehearsal: true, do: func(_, _ string, verb func() error) error { return verb() }}
-	r := &rehearsal{plan: p, copy: t, inexact: map[definition.Object]bool{}}
+	t := &target{service: copied.service, call: copied.rootCall(), rehearsal: true, runOperation: func(_, _ string, verb func() error) error { return verb() }}
+	r := &rehearsal{plan: p, copy: t, uncopied: map[definition.Object]bool{}}
 	if p.have.usesRegions() || p.want.usesRegions() {
-		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.place.Name}), live.service.Planet().ListFabrics(live.call.Tenant)
+		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.self.Name}), live.service.Planet().ListFabrics(live.call.Tenant)
 	}
-	copied.regions.admitAll(p.have)
+	copied.regions.installPermissive(p.have)
 	r.copyObjects(ctx)
 	copied.regions.reset(live.regions().List())
 
 	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin()
-	t.do = func(id, _ string, verb func() error) error {
+	t.runOperation = func(id, _ string, verb func() error) error {
 		if err := live.admit(id); err != nil {
 			return err
 		}
@@ -73,14 +73,14 @@ func (r *rehearsal) copyObjects(ctx context.Context) {
 	p, t := r.plan, r.copy
 	t.copying = true
 	defer func() { t.copying = false }()
-	createPlain := func(name string) {
+	createBare := func(name string) {
 		if coll, ok := p.target.call.Fabric.Collection(name); ok { // without it, the steps that need it report a problem
 			_, _ = t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Type: uint8(coll.Type), Local: coll.Local, System: coll.System, Events: coll.Events, Placement: coll.Placement})
 		}
 	}
 	for _, coll := range p.target.collections() {
 		if strings.HasPrefix(coll.Name, "_") && !reserved.Hidden(coll.Name) {
-			createPlain(coll.Name)
+			createBare(coll.Name)
 		}
 	}
 	build := newPlan(t, &contents{Definition: definition.Definition{Regions: p.have.Regions}}, p.have, nil)
@@ -91,8 +91,8 @@ func (r *rehearsal) copyObjects(ctx context.Context) {
 	build.planObjects(ctx)
 	for _, s := range build.steps {
 		if ctx.Err() == nil && t.perform(ctx, s) != nil {
-			if r.inexact[s.Object] = true; s.Kind == kindCollection {
-				createPlain(s.Name)
+			if r.uncopied[s.Object] = true; s.Kind == kindCollection {
+				createBare(s.Name)
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (r *rehearsal) trySteps(ctx context.Context) error {
 			break
 		}
 		err := t.perform(ctx, s)
-		if err != nil && r.inexact[s.Object] && api.AsError(err).Status == http.StatusNotFound && (s.Action == definition.Remove || s.Kind != kindFunction) {
+		if err != nil && r.uncopied[s.Object] && api.AsError(err).Status == http.StatusNotFound && (s.Action == definition.Remove || s.Kind != kindFunction) {
 			err = nil
 		}
 		if err == nil && s.check != nil {
@@ -131,18 +131,18 @@ func (r *rehearsal) checkOutcome(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rest := newPlan(t, after, p.want, nil)
-	rest.leftElsewhere = p.leftElsewhere
-	maps.Copy(after.implied, p.leftElsewhere) // roles may name them
-	rest.planObjects(ctx)
-	for _, s := range rest.steps {
-		if !s.liveOnly && s.Kind != kindPipeline && !r.inexact[s.Object] { // the pipelines of the copy lack their locations
+	residual := newPlan(t, after, p.want, nil)
+	residual.leftElsewhere = p.leftElsewhere
+	maps.Copy(after.implicit, p.leftElsewhere) // roles may name them
+	residual.planObjects(ctx)
+	for _, s := range residual.steps {
+		if !s.liveOnly && s.Kind != kindPipeline && !r.uncopied[s.Object] { // the pipelines of the copy lack their locations
 			p.problems.addf(s.path, "the fabric would not keep this as it is declared: %s", cmp.Or(strings.Join(s.Details, "; "), s.String()))
 		}
 	}
 	r.checkPipelines(ctx, after.Pipelines)
-	after.Issuers = remaining(p, kindIssuer, p.have.Issuers, p.want.Issuers)
-	after.Functions = remaining(p, kindFunction, p.have.Functions, p.want.Functions) // includes the inexact ones
+	after.Issuers = objectsAfter(p, kindIssuer, p.have.Issuers, p.want.Issuers)
+	after.Functions = objectsAfter(p, kindFunction, p.have.Functions, p.want.Functions) // includes those that could not be copied
 	dangling := danglingReferences(ctx, t, after)
 	if len(dangling) == 0 {
 		return ctx.Err()

@@ -23,9 +23,9 @@ type scratchLocation struct {
 	api.Planet // nil: the verbs of an apply call only the methods below
 
 	tenant, name string
-	place        api.Location
+	self         api.Location
 	others       []string         // the other locations that regions may name; they never finish joining
-	fabrics      []api.FabricInfo // of the tenant
+	fabrics      []api.FabricInfo // the tenant's real fabrics
 	regions      scratchRegions
 	fabric       *fabric.Fabric
 	access       *access.Access
@@ -35,12 +35,12 @@ type scratchLocation struct {
 }
 
 // openScratch starts a scratchLocation. cfg needs only the environment, the engines for functions and queries, and the limits.
-func openScratch(ctx context.Context, tenant, name string, place api.Location, cfg api.Config) (*scratchLocation, error) {
-	f, err := scratch.Open(ctx, name, place.Name, cfg.Env, compileCheck)
+func openScratch(ctx context.Context, tenant, name string, self api.Location, cfg api.Config) (*scratchLocation, error) {
+	f, err := scratch.Open(ctx, name, self.Name, cfg.Env, compileCheck)
 	if err != nil {
 		return nil, err
 	}
-	l := &scratchLocation{tenant: tenant, name: name, place: place, fabric: f}
+	l := &scratchLocation{tenant: tenant, name: name, self: self, fabric: f}
 	if l.access, err = access.Open(access.Config{System: f, Clock: cfg.Env.Clock, Rand: cfg.Env.Rand, Home: tenant, Operations: operation.Denials()}); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -82,11 +82,11 @@ func (l *scratchLocation) Fabric(_, _ string) (*fabric.Fabric, error) { return l
 func (l *scratchLocation) Await(context.Context, string, string, replication.Want) error { return nil }
 
 // Local implements api.Planet.
-func (l *scratchLocation) Local() api.Location { return l.place }
+func (l *scratchLocation) Local() api.Location { return l.self }
 
 // AllLocations implements api.Planet.
 func (l *scratchLocation) AllLocations() []api.Location {
-	all := []api.Location{l.place}
+	all := []api.Location{l.self}
 	for _, name := range l.others {
 		all = append(all, api.Location{Name: name})
 	}
@@ -104,5 +104,5 @@ func (l *scratchLocation) ListFabrics(string) []api.FabricInfo {
 
 // MeshState implements api.Planet.
 func (l *scratchLocation) MeshState(_, _ string) (api.MeshState, error) {
-	return api.MeshState{Location: l.place.Name, Anchor: l.place.Name, Locations: []api.Location{l.place}, Joining: l.others}, nil
+	return api.MeshState{Location: l.self.Name, Anchor: l.self.Name, Locations: []api.Location{l.self}, Joining: l.others}, nil
 }

@@ -27,9 +27,9 @@ func (d *scratchRegions) reset(list []regional.Info) {
 	d.list = list
 }
 
-// admitAll installs permissive regions, so that every object of c can be copied even if its region has since been dropped or restricted.
-func (d *scratchRegions) admitAll(c *contents) {
-	all := names(c.Regions)
+// installPermissive installs permissive regions, so that every object of c can be copied even if its region has since been dropped or restricted.
+func (d *scratchRegions) installPermissive(c *contents) {
+	all := sortedKeys(c.Regions)
 	for _, p := range c.placements() {
 		all = append(append(all, "any"), p.Here...) // a placement by a field needs at least one region
 	}
@@ -78,10 +78,10 @@ func (d *scratchRegions) Update(_ context.Context, ref regional.Ref, change regi
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.list = slices.Clone(d.list)
-	here := d.location.place.Name
+	localName := d.location.self.Name
 	i, exists := slices.BinarySearchFunc(d.list, ref.Region, func(r regional.Info, name string) int { return strings.Compare(r.Name, name) })
 	if !exists {
-		everywhere := sortedSet(append([]string{here}, d.location.others...))
+		everywhere := sortedSet(append([]string{localName}, d.location.others...))
 		d.list = slices.Insert(d.list, i, regional.Info{Region: region.Region{Name: ref.Region, Locations: everywhere, Outside: region.Refuse}})
 	}
 	r := &d.list[i]
@@ -94,7 +94,7 @@ func (d *scratchRegions) Update(_ context.Context, ref regional.Ref, change regi
 	if change.Public != nil {
 		r.Public = change.Public
 	}
-	r.Member = slices.Contains(r.Locations, here)
+	r.Member = slices.Contains(r.Locations, localName)
 	return nil
 }
 

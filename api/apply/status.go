@@ -45,7 +45,7 @@ func (a *Application) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	p := livePlan(a.live, have.digested(), &stored.Contents, &stored)
+	p := newLivePlan(a.live, have.withCodeDigests(), &stored.Contents, &stored)
 	p.planObjects(ctx)
 	out := Status{Version: last.Version, AppliedAt: last.AppliedAt, User: last.User, State: last.State,
 		Drift: p.changes(), Unmanaged: orEmpty(p.unmanaged), Migrations: []MigrationStatus{}}
@@ -68,15 +68,15 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 	needed := setOf(stored.Managed)
 	have.omitImpliedShards(a.live.locations(ctx), needed)
 	for _, f := range have.Functions {
-		if !isEvents(f.Stream) {
+		if !isEventStream(f.Stream) {
 			needed[object(kindStream, f.Stream)] = true
 		}
 	}
 	maps.DeleteFunc(have.Streams, func(name string, s definition.Stream) bool {
-		return have.implied[name] && !needed[object(kindStream, name)] && same(s, definition.Stream{Local: s.Local})
+		return have.implicit[name] && !needed[object(kindStream, name)] && equalJSON(s, definition.Stream{Local: s.Local})
 	})
 	maps.DeleteFunc(have.Collections, func(name string, _ definition.Collection) bool {
-		return have.implied[name] && !needed[object(kindCollection, name)]
+		return have.implicit[name] && !needed[object(kindCollection, name)]
 	})
 	for _, c := range have.Collections {
 		omitDerivedNames(c.Indexes)
@@ -95,11 +95,11 @@ const (
 	regionsFormat = 2
 )
 
-// record is what a fabric remembers of the last apply that began.
+// record is the stored state of the most recently started apply.
 type record struct {
 	Format   int      `json:"format"`
 	Version  string   `json:"version"`
-	Contents contents `json:"contents"` // see contents.digested
+	Contents contents `json:"contents"` // see contents.withCodeDigests
 	// Managed lists the objects that an apply removes unless it declares them.
 	Managed []definition.Object `json:"managed"`
 	// Local lists, by location, the managed objects that only an apply at that location can remove.
@@ -123,27 +123,27 @@ func decodeRecord(text []byte) (r record, err error) {
 	return r, err
 }
 
-// record returns the encoded record of a plan.
-func (p *plan) record(managed map[definition.Object]bool) []byte {
-	r := record{Format: recordFormat, Version: p.version, Contents: *p.want.digested(), Managed: slices.SortedFunc(maps.Keys(managed), compareObjects),
-		Local: map[string][]definition.Object{}, NewlyPlaced: names(p.newlyPlaced)}
+// encodeRecord returns the encoded record of a plan.
+func (p *plan) encodeRecord(managed map[definition.Object]bool) []byte {
+	r := record{Format: recordFormat, Version: p.version, Contents: *p.want.withCodeDigests(), Managed: slices.SortedFunc(maps.Keys(managed), compareObjects),
+		Local: map[string][]definition.Object{}, NewlyPlaced: sortedKeys(p.newlyPlaced)}
 	if p.want.usesRegions() || slices.ContainsFunc(r.Managed, func(o definition.Object) bool { return o.Kind == kindRegion }) {
 		r.Format = regionsFormat
 	}
 	maps.Copy(r.Local, p.stored.Local)
-	here := p.target.service.Local().Name
-	delete(r.Local, here)
+	localName := p.target.service.Local().Name
+	delete(r.Local, localName)
 	for _, o := range r.Managed {
 		if p.local[o] {
-			r.Local[here] = append(r.Local[here], o)
+			r.Local[localName] = append(r.Local[localName], o)
 		}
 	}
 	return encode(r)
 }
 
-// store writes the record of a plan, unless the fabric has the same.
-func (p *plan) store(ctx context.Context, lock *applylock.Lock, managed map[definition.Object]bool) error {
-	text := p.record(managed)
+// storeRecord writes the record of a plan, unless the stored one is identical.
+func (p *plan) storeRecord(ctx context.Context, lock *applylock.Lock, managed map[definition.Object]bool) error {
+	text := p.encodeRecord(managed)
 	if old, err := applylock.Load(p.target.call.Fabric, recordName); err != nil || bytes.Equal(old, text) {
 		return err
 	}

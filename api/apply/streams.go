@@ -27,28 +27,28 @@ func retentionOf(s definition.Stream) time.Duration {
 	return cmp.Or(d, schema.DefaultRetention)
 }
 
-func normalStream(name string, s definition.Stream) (definition.Stream, error) {
+func normalizeStream(name string, s definition.Stream) (definition.Stream, error) {
 	d, err := api.ParseRetention(s.Retention)
 	s.Retention = retentionText(d)
 	for subscription, declared := range s.Subscriptions {
-		s.Subscriptions[subscription] = normalSubscription(name, subscription, declared)
+		s.Subscriptions[subscription] = normalizeSubscription(name, subscription, declared)
 	}
-	if isEvents(name) && s.Placement != nil {
-		return s, at(errors.New("events have the placement of their collection: declare it there"), "placement")
+	if isEventStream(name) && s.Placement != nil {
+		return s, withPath(errors.New("events have the placement of their collection: declare it there"), "placement")
 	}
-	return s, cmp.Or(at(err, "retention"), checkPlacement(s.Placement))
+	return s, cmp.Or(withPath(err, "retention"), checkPlacement(s.Placement))
 }
 
-func normalSubscription(parent, name string, s definition.Subscription) definition.Subscription {
-	s.Type, s.Scope = omit(s.Type, "exclusive"), omit(s.Scope, "local")
+func normalizeSubscription(parent, name string, s definition.Subscription) definition.Subscription {
+	s.Type, s.Scope = omitDefault(s.Type, "exclusive"), omitDefault(s.Scope, "local")
 	if s.Attempts > 0 {
-		s.DeadLetter = omit(s.DeadLetter, api.DefaultDeadLetter(parent, name))
+		s.DeadLetter = omitDefault(s.DeadLetter, api.DefaultDeadLetter(parent, name))
 	}
 	return s
 }
 
 func (p *plan) planStreams() {
-	collections := remaining(p, kindCollection, p.have.Collections, p.want.Collections)
+	collections := objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections)
 	declared := map[string]definition.Stream{}
 	for name := range p.have.Streams {
 		if publisher, ok := rows.PublisherOf(name); ok && collections[publisher].Events && p.managed[object(kindStream, name)] {
@@ -56,7 +56,7 @@ func (p *plan) planStreams() {
 		}
 	}
 	maps.Copy(declared, p.want.Streams)
-	for _, name := range names(declared) {
+	for _, name := range sortedKeys(declared) {
 		have, want := p.have.Streams[name], declared[name]
 		publisher, events := rows.PublisherOf(name)
 		if !events {
@@ -68,28 +68,28 @@ func (p *plan) planStreams() {
 			p.problems.addf([]string{"streams", name, "subscriptions"}, "each region has its own subscriptions of a placed stream: create them in the regions after the apply, or read the stream with a function or a pipeline")
 		}
 		p.planSubscriptions(name, have.Subscriptions, want.Subscriptions)
-		if events || has(p.have.Streams, name) {
+		if events || hasKey(p.have.Streams, name) {
 			p.alterStream(name, have, want)
 			continue
 		}
-		p.add(definition.Create, object(kindStream, name), []string{"streams", name}, placementDetails(want.Placement)).does(phaseStreams, "createStream", func(ctx context.Context, t *target) error {
+		p.add(definition.Create, object(kindStream, name), []string{"streams", name}, placementDetails(want.Placement)).setRun(phaseStreams, "createStream", func(ctx context.Context, t *target) error {
 			return errorOf(t.streams().Create(ctx, t.call, api.StreamInfo{Name: name, Local: want.Local, Retention: retentionOf(want), Compact: want.Compact, Placement: placementRequest(want.Placement)}))
 		})
 	}
-	for _, s := range removals(p, kindStream, "streams", p.have.Streams, declared) {
+	for _, s := range planRemovals(p, kindStream, "streams", p.have.Streams, declared) {
 		s.Destructive = "its messages and subscriptions are lost"
-		s.does(phaseRemoveData, "dropStream", func(ctx context.Context, t *target) error { return t.streams().Drop(ctx, t.call, s.Name) })
+		s.setRun(phaseRemoveData, "dropStream", func(ctx context.Context, t *target) error { return t.streams().Drop(ctx, t.call, s.Name) })
 	}
 }
 
 func (p *plan) alterStream(name string, have, want definition.Stream) {
 	have.Subscriptions, want.Subscriptions = nil, nil
-	if same(have, want) {
+	if equalJSON(have, want) {
 		return
 	}
 	s := p.add(definition.Update, object(kindStream, name), []string{"streams", name}, differences(have, want))
 	checkUnaltered(p, s.path, have, want, "local", "placement")
-	s.does(phaseStreams, "keepStream", func(ctx context.Context, t *target) error {
+	s.setRun(phaseStreams, "keepStream", func(ctx context.Context, t *target) error {
 		return errorOf(t.streams().Change(ctx, t.call, name, api.StreamChange{Retention: new(retentionOf(want)), Compact: &want.Compact}))
 	})
 	if (retentionOf(want) < retentionOf(have) || have.Compact && !want.Compact) && p.mayLoseData(kindStream, name) {
@@ -98,7 +98,7 @@ func (p *plan) alterStream(name string, have, want definition.Stream) {
 }
 
 func (p *plan) planSubscriptions(parent string, have, want map[string]definition.Subscription) {
-	for _, name := range sortedSet(slices.Concat(names(have), names(want))) {
+	for _, name := range sortedSet(slices.Concat(sortedKeys(have), sortedKeys(want))) {
 		o, path := object(kindSubscription, parent+"/"+name), []string{"streams", parent, "subscriptions", name}
 		old, next := have[name], want[name]
 		old.After = next.After // it matters only at the creation
@@ -106,7 +106,7 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 			return errorOf(t.streams().Subscribe(ctx, t.call, parent, name, next.After, api.SubscriptionSpec{Type: next.Type, Scope: next.Scope,
 				AckTimeout: next.AckTimeout, RetryDelay: next.RetryDelay, Attempts: next.Attempts, DeadLetter: next.DeadLetter, Private: next.Private}))
 		}
-		idle := func(ctx context.Context) error {
+		checkIdle := func(ctx context.Context) error {
 			info, err := p.target.streams().Subscription(ctx, p.target.call, parent, name)
 			if info.Consumers > 0 {
 				return api.Fail(api.SubscriptionInUse, "stop its %d consumers before it is changed or removed", info.Consumers)
@@ -114,18 +114,18 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 			return err
 		}
 		switch {
-		case !has(have, name):
-			p.add(definition.Create, o, path, nil).does(phaseStructure, "setSubscription", declare)
-		case has(want, name) && old != next:
+		case !hasKey(have, name):
+			p.add(definition.Create, o, path, nil).setRun(phaseStructure, "setSubscription", declare)
+		case hasKey(want, name) && old != next:
 			checkUnaltered(p, path, old, next, "scope")
 			s := p.add(definition.Update, o, path, differences(old, next))
-			if s.does(phaseStructure, "setSubscription", declare); old.Scope != api.ScopeGlobal {
-				s.check = idle
+			if s.setRun(phaseStructure, "setSubscription", declare); old.Scope != api.ScopeGlobal {
+				s.check = checkIdle
 			}
-		case !has(want, name) && p.obsolete(o):
+		case !hasKey(want, name) && p.classifyUndeclared(o):
 			s := p.add(definition.Remove, o, path, nil)
-			s.Destructive, s.check = "its position and backlog are lost", idle
-			s.does(phaseRemoveDerived, "removeSubscription", func(ctx context.Context, t *target) error {
+			s.Destructive, s.check = "its position and backlog are lost", checkIdle
+			s.setRun(phaseRemoveDerived, "removeSubscription", func(ctx context.Context, t *target) error {
 				return errorOf(t.streams().Unsubscribe(ctx, t.call, parent, name))
 			})
 		}

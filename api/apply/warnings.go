@@ -21,20 +21,20 @@ func (t *target) warnAboutLocalSteps(ctx context.Context, steps []*step, local m
 	if state, _ := t.service.MeshState(ctx, t.call); len(state.Joining)+len(t.otherLocations()) == 0 {
 		return
 	}
-	here, hasLocalCollections := t.service.Local().Name, false
+	localName, hasLocalCollections := t.service.Local().Name, false
 	for o := range local {
 		hasLocalCollections = hasLocalCollections || o.Kind == kindCollection
 	}
 	for _, s := range steps {
 		if local[s.Object] {
-			s.warnf("it is local, so this happens only at %s; apply at the other locations too", here)
+			s.warnf("it is local, so this happens only at %s; apply at the other locations too", localName)
 		} else if s.Kind == kindMigration && hasLocalCollections {
-			s.warnf("it runs once, and sees the local collections of %s only", here)
+			s.warnf("it runs once, and sees the local collections of %s only", localName)
 		}
 	}
 }
 
-// warnAboutMisspellings points out what is valid in the declaration of a step's object, but probably not meant.
+// warnAboutMisspellings warns about likely typos in the otherwise valid declaration of a step's object.
 func (s *step) warnAboutMisspellings(want *contents) {
 	switch s.Kind {
 	case kindCollection:
@@ -42,11 +42,11 @@ func (s *step) warnAboutMisspellings(want *contents) {
 		s.warnAboutKeywords(rule)
 	case kindRole:
 		role := want.Roles[s.Name]
-		s.warnAboutParameters(objectOf(role.Rows).String(), names(role.Memberships))
+		s.warnAboutParameters(objectOf(role.Rows).String(), sortedKeys(role.Memberships))
 	}
 }
 
-// The keywords of JSON Schema: those with schemas by name, those with a schema or a list of them, and all.
+// The keywords of JSON Schema: those whose value is a map of schemas, those whose value is a schema or a list of schemas, and all.
 var (
 	schemaMapKeywords = strings.Fields("properties patternProperties dependentSchemas dependencies $defs definitions")
 	subschemaKeywords = strings.Fields("items prefixItems additionalItems unevaluatedItems contains additionalProperties unevaluatedProperties propertyNames allOf anyOf oneOf not if then else")

@@ -33,15 +33,15 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Lease is how long the lock outlives its last renewal.
-const Lease = 15 * time.Second
+// LeaseDuration is how long the lock outlives its last renewal.
+const LeaseDuration = 15 * time.Second
 
 const (
-	renewInterval = 3 * time.Second
-	renewTimeout  = 11 * time.Second // for two commits in a row; with renewInterval, less than Lease
-	minTimeout    = 3 * time.Second  // after a very slow commit, such as a large Store, the apply still gets a chance
-	maxAttempts   = 32
-	maxTxBytes    = 512 << 20 // above what the largest request can store
+	renewInterval   = 3 * time.Second
+	renewTimeout    = 11 * time.Second // covers two consecutive commits; its sum with renewInterval is below LeaseDuration
+	minRenewTimeout = 3 * time.Second  // gives a renewal a chance after a very slow commit, such as a large Store
+	maxAttempts     = 32
+	maxTxBytes      = 512 << 20 // above what the largest request can store
 )
 
 // Request asks for the lock of a fabric.
@@ -60,9 +60,9 @@ type Lock struct {
 	cancel  context.CancelCauseFunc
 	stopped chan struct{} // closed when renewals have ended
 
-	mu         sync.Mutex    // held during each write of the record, so that a renewal conflicts with none
-	ended      bool          // Keep or Finish has decided what happens to the lock
-	lastCommit time.Duration // the duration of the last commit, which has used up part of the lease
+	mu                 sync.Mutex    // held during each write of the record, so that a renewal conflicts with none
+	finalized          bool          // Keep or Finish has decided what happens to the lock
+	lastCommitDuration time.Duration // the last commit has used up this much of the lease
 }
 
 // Acquire takes the lock, or continues with the token of an earlier request, and renews it until Close. The returned context ends if
@@ -74,18 +74,18 @@ func Acquire(ctx context.Context, r Request) (*Lock, context.Context, error) {
 		}
 	}
 	l := &Lock{request: r, holder: fmt.Sprintf("%016x%016x", r.Rand.Uint64(), r.Rand.Uint64()), stopped: make(chan struct{})}
-	if err := l.transact(ctx, l.take); err != nil {
+	if err := l.transact(ctx, l.acquireIn); err != nil {
 		return nil, ctx, err
 	}
 	ctx, l.cancel = context.WithCancelCause(ctx)
-	go l.renew(ctx)
+	go l.renewLoop(ctx)
 	return l, ctx, nil
 }
 
 func (l *Lock) token() string { return cmp.Or(l.request.Token, l.holder) }
 
-func (l *Lock) take(tx *fabric.Tx) error {
-	r, err := recordIn(tx)
+func (l *Lock) acquireIn(tx *fabric.Tx) error {
+	r, err := readRecord(tx)
 	now := l.request.Clock.WallMs()
 	switch {
 	case err != nil:
@@ -95,7 +95,7 @@ func (l *Lock) take(tx *fabric.Tx) error {
 	case l.request.Token == "" && r.Expires > now:
 		return errcode.Fail(errcode.ApplicationLocked, "%s is applying at %s; if that apply was killed, its lock expires in %d s", r.HolderUser, r.Location, (r.Expires-now+999)/1000)
 	}
-	r.Token, r.Holder, r.HolderUser, r.Location, r.Expires = l.token(), l.holder, l.request.User, l.request.Location, now+Lease.Milliseconds()
+	r.Token, r.Holder, r.HolderUser, r.Location, r.Expires = l.token(), l.holder, l.request.User, l.request.Location, now+LeaseDuration.Milliseconds()
 	return put(tx, reserved.Application, lockKey, r)
 }
 
@@ -106,14 +106,14 @@ func errLost() error {
 // update renews the lease and changes the record, if this request still holds the lock. An expired lease can be renewed
 // until another apply takes the lock.
 func (l *Lock) update(tx *fabric.Tx, change func(*record)) error {
-	r, err := recordIn(tx)
+	r, err := readRecord(tx)
 	if err != nil {
 		return err
 	}
 	if r.Holder != l.holder {
 		return errLost()
 	}
-	r.Expires = l.request.Clock.WallMs() + Lease.Milliseconds()
+	r.Expires = l.request.Clock.WallMs() + LeaseDuration.Milliseconds()
 	r.Updates++
 	change(&r)
 	return put(tx, reserved.Application, lockKey, r)
@@ -134,7 +134,7 @@ func (l *Lock) transact(ctx context.Context, do func(*fabric.Tx) error) error {
 		}
 		_ = tx.Rollback() // it only releases memory
 		if err == nil {
-			l.lastCommit = l.request.Clock.Monotonic() - began
+			l.lastCommitDuration = l.request.Clock.Monotonic() - began
 			return nil
 		}
 		if fabric.CodeOf(err) != fabric.Conflict || attempt == maxAttempts {
@@ -143,7 +143,7 @@ func (l *Lock) transact(ctx context.Context, do func(*fabric.Tx) error) error {
 	}
 }
 
-func (l *Lock) renew(ctx context.Context) {
+func (l *Lock) renewLoop(ctx context.Context) {
 	defer close(l.stopped)
 	for env.Sleep(ctx, l.request.Clock, renewInterval) == nil {
 		if err := l.updateInBackground(ctx, func(*record) {}); err != nil {
@@ -157,10 +157,10 @@ func (l *Lock) renew(ctx context.Context) {
 func (l *Lock) updateInBackground(ctx context.Context, change func(*record)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended {
+	if l.finalized {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(renewTimeout-l.lastCommit, minTimeout))
+	ctx, cancel := context.WithTimeout(ctx, max(renewTimeout-l.lastCommitDuration, minRenewTimeout))
 	defer cancel()
 	return l.transact(ctx, func(tx *fabric.Tx) error { return l.update(tx, change) })
 }
@@ -198,7 +198,7 @@ func (l *Lock) Finish(ctx context.Context, version string) error {
 			r.Unfinished, r.Expires = false, 0
 		})
 	})
-	l.ended = err == nil
+	l.finalized = err == nil
 	return err
 }
 
@@ -206,7 +206,7 @@ func (l *Lock) Finish(ctx context.Context, version string) error {
 func (l *Lock) Keep() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ended = true
+	l.finalized = true
 	return l.token()
 }
 

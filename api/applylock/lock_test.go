@@ -84,12 +84,12 @@ func TestLeaseIsRenewedOnlyWhileARequestRuns(t *testing.T) {
 		l.wantState("none")
 		first := l.lock("")
 		l.check(first.Check(l.Context()))
-		time.Sleep(3 * Lease)
+		time.Sleep(3 * LeaseDuration)
 		token := first.Keep()
 		first.Close()
 		l.wantState("applying")
 		l.wantRefused("")
-		time.Sleep(Lease)
+		time.Sleep(LeaseDuration)
 		l.wantState("interrupted")
 
 		second := l.lock("")
@@ -197,10 +197,10 @@ func TestContextEndsWithinTheLeaseOfASlowCommit(t *testing.T) {
 		lock, ctx, err := l.acquire("")
 		l.check(err)
 		defer lock.Close()
-		l.store.delay.Store(int64(Lease))
+		l.store.delay.Store(int64(LeaseDuration))
 		<-ctx.Done()
 		l.store.delay.Store(0)
-		if held := time.Since(began); held >= Lease {
+		if held := time.Since(began); held >= LeaseDuration {
 			l.Errorf("the context ended after %v", held)
 		}
 	})

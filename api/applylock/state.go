@@ -23,17 +23,17 @@ const (
 
 // record is the content of the lock. Times are Unix milliseconds.
 type record struct {
-	// Updates makes every batch of a migration change the record. A location that returns after an eviction commits its unreplicated transactions
-	// again, and this write is what refuses a batch that another apply has repeated since.
+	// Updates is a counter that makes every migration batch change the record. A location that returns after an eviction recommits
+	// its unreplicated transactions, and this write makes a batch fail if another apply has repeated it since.
 	Updates int64 `json:"updates"`
 
-	Token      string `json:"token"`  // of the last apply
-	Holder     string `json:"holder"` // of its last request, so that a repeated request displaces the first
+	Token      string `json:"token"`  // identifies the last apply
+	Holder     string `json:"holder"` // identifies that apply's latest request, so that a retry displaces the original
 	HolderUser string `json:"holderUser"`
 	Location   string `json:"location"`
 	Expires    int64  `json:"expires"`    // 0 once the lock is free
 	Unfinished bool   `json:"unfinished"` // the fabric was changed after the last finished apply
-	Version    string `json:"version"`    // of the last finished apply, like AppliedAt and User
+	Version    string `json:"version"`    // Version, AppliedAt and User describe the last finished apply
 	AppliedAt  int64  `json:"appliedAt"`
 	User       string `json:"user"`
 }
@@ -41,7 +41,7 @@ type record struct {
 // Checkpoint is the state of a migration after its last batch.
 type Checkpoint struct {
 	Name    string `json:"name"`
-	Digest  string `json:"digest"` // of the code that ran the batch
+	Digest  string `json:"digest"` // the hash of the code that ran the batch
 	Done    bool   `json:"done"`
 	Batches int64  `json:"batches"`
 	Rows    int64  `json:"rows"`              // documents written
@@ -87,7 +87,7 @@ func Read(fab *fabric.Fabric, nowMs int64) (Status, error) {
 	return s, cmp.Or(scanErr, err)
 }
 
-// CheckpointIn returns the checkpoint of a migration, which has only its name before the first batch.
+// CheckpointIn returns the checkpoint of a migration. Before the first batch, only its Name is set.
 func CheckpointIn(v *fabric.View, name string) (Checkpoint, error) {
 	c := Checkpoint{Name: name}
 	_, err := get(v, reserved.AppliedData, checkpointPrefix+name, &c)
@@ -138,7 +138,7 @@ func Load(fab *fabric.Fabric, name string) (data []byte, err error) {
 	}
 }
 
-func recordIn(tx *fabric.Tx) (r record, err error) {
+func readRecord(tx *fabric.Tx) (r record, err error) {
 	tx.Target(reserved.Application, lockKey)
 	_, err = get(tx.View(), reserved.Application, lockKey, &r)
 	return r, err

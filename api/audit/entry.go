@@ -63,11 +63,11 @@ func (e Entry) truncated() Entry {
 	return e
 }
 
-func iso(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
+func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
 // document is the entry as it is stored.
-func (r *record) document(location string, keep time.Duration) value.Value {
-	members := []value.Member{{Name: "time", Value: value.String(iso(r.at))}, {Name: "location", Value: value.String(location)}}
+func (r *record) document(location string, retention time.Duration) value.Value {
+	members := []value.Member{{Name: "time", Value: value.String(formatTime(r.at))}, {Name: "location", Value: value.String(location)}}
 	for _, m := range []struct{ name, text string }{{"operation", r.Operation}, {"outcome", r.outcome()}, {"tenant", r.Tenant}, {"user", r.User}, {"key", r.Key},
 		{"subject", r.Subject}, {"of", r.Of}, {"fabric", r.Fabric}, {"collection", r.Collection}, {"name", r.Name}, {"address", r.Address}} {
 		if m.text != "" {
@@ -79,9 +79,9 @@ func (r *record) document(location string, keep time.Duration) value.Value {
 		members = append(members, value.Member{Name: "ticket", Value: value.Bool(true)})
 	}
 	if r.count > 1 {
-		members = append(members, value.Member{Name: "count", Value: value.Int(r.count)}, value.Member{Name: "last", Value: value.String(iso(r.last))})
+		members = append(members, value.Member{Name: "count", Value: value.Int(r.count)}, value.Member{Name: "last", Value: value.String(formatTime(r.last))})
 	}
-	return value.Object(append(members, value.Member{Name: "expireAt", Value: value.Int(r.last/1000 + int64(keep/time.Second))})...)
+	return value.Object(append(members, value.Member{Name: "expireAt", Value: value.Int(r.last/1000 + int64(retention/time.Second))})...)
 }
 
 // Query selects entries. Empty fields match all.
@@ -100,7 +100,7 @@ func isKey(text string) bool {
 	return len(at) == 13 && strings.Trim(at, "0123456789") == "" && strings.Count(rest, "-") >= 2
 }
 
-// ParseBound converts the parameter name of a request to a bound of a Query. now is in Unix milliseconds.
+// ParseBound converts a request parameter to a bound of a Query. name is for the error message, and now is in Unix milliseconds.
 func ParseBound(name, text string, now int64) (string, error) {
 	if text == "" {
 		return "", nil
@@ -123,17 +123,17 @@ func ParseBound(name, text string, now int64) (string, error) {
 // Read returns the newest entries that match, oldest first. It calls stop before each entry and ends if that returns an error.
 func Read(v *fabric.View, q Query, stop func() error) ([]value.Value, error) {
 	var out []value.Value
-	var failed error
+	var scanErr error
 	err := v.Each(Collection, q.Until, true, func(d fabric.Document) bool {
 		if d.Key < q.Since || len(out) == q.Limit {
 			return false
 		}
-		if failed = stop(); failed != nil {
+		if scanErr = stop(); scanErr != nil {
 			return false
 		}
 		doc, err := value.Parse(append([]byte(nil), d.Text...), value.DefaultLimits)
 		if err != nil {
-			failed = fmt.Errorf("audit: entry %s: %w", d.Key, err)
+			scanErr = fmt.Errorf("audit: entry %s: %w", d.Key, err)
 			return false
 		}
 		user, _ := doc.Get("user")
@@ -150,7 +150,7 @@ func Read(v *fabric.View, q Query, stop func() error) ([]value.Value, error) {
 		out[i], out[j] = out[j], out[i]
 	}
 	if err == nil {
-		err = failed
+		err = scanErr
 	}
 	return out, err
 }

@@ -16,14 +16,14 @@ import (
 
 // Bounds of the log.
 const (
-	Burst         = 1000             // distinct refusals that are logged at once
-	Refill        = 10               // further ones per minute
+	Burst         = 1000             // the capacity of the token bucket that limits distinct refusals
+	Refill        = 10               // the tokens added to that bucket per minute
 	maxQueued     = 10_000           // entries in memory
 	maxBatch      = 256              // entries per commit
 	retryDelay    = 5 * time.Second  // after a failed commit
 	writeTimeout  = 10 * time.Second // per commit
 	closeTimeout  = 2 * time.Second  // for the entries that are queued at Close
-	minute        = int64(60_000)
+	msPerMinute   = int64(60_000)
 	writeAttempts = 2 // the first attempt may have to create the collection
 )
 
@@ -48,29 +48,29 @@ type Counters struct {
 // Log queues entries and writes them in the background. It is safe for concurrent use.
 type Log struct {
 	cfg                   Config
-	start                 string // makes the keys of this process unique
+	processID             string // makes the keys of this process unique
 	written, failed, lost atomic.Uint64
 	commits               atomic.Uint64
 	relay                 atomic.Pointer[Relay] // nil except on a follower
 
 	mu            sync.Mutex
 	queue         []*record         // not written yet
-	counting      map[Entry]*record // entries of this minute in which repeats are counted
+	coalescing    map[Entry]*record // entries of this minute in which repeats are counted
 	minute        int64             // the minute of those entries
 	refusalBudget int               // how many more distinct refusals may be logged
-	number        uint64            // of the last record; the end of its key
+	lastSeq       uint64            // the sequence number of the last record, which ends its key
 	running       bool              // the writer's goroutine is running
 	closed        bool
 	failing       map[string]time.Duration // tenants whose last commit failed, with the time of the retry
 	failingQueued int                      // queued entries of those tenants, which have a limit of their own
-	unwritten     chan struct{}            // closed when the queue becomes empty; nil while it is empty
+	drained       chan struct{}            // closed when the queue becomes empty; nil while it is empty
 	wake          chan struct{}
 	closing       chan struct{}
 	ctx           context.Context // ends the commits
 	cancel        context.CancelFunc
 	writer        sync.WaitGroup
 
-	reporting      sync.Mutex // a writer that ends may still report when the next one has begun
+	reportMu       sync.Mutex // a writer that ends may still report when the next one has begun
 	reported       uint64     // lost entries that were reported
 	reportedMinute int64
 }
@@ -81,12 +81,12 @@ type record struct {
 	key      string
 	at, last int64 // Unix milliseconds
 	count    int64
-	stale    bool // the count has grown since the record was queued
+	dirty    bool // the count has grown since the record was queued
 }
 
 // New makes a log. Close ends it.
 func New(cfg Config) *Log {
-	l := &Log{cfg: cfg, start: strconv.FormatInt(cfg.Clock.WallMs(), 36), counting: map[Entry]*record{}, failing: map[string]time.Duration{}, minute: cfg.Clock.WallMs() / minute, refusalBudget: Burst,
+	l := &Log{cfg: cfg, processID: strconv.FormatInt(cfg.Clock.WallMs(), 36), coalescing: map[Entry]*record{}, failing: map[string]time.Duration{}, minute: cfg.Clock.WallMs() / msPerMinute, refusalBudget: Burst,
 		wake: make(chan struct{}, 1), closing: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
@@ -114,14 +114,14 @@ func (l *Log) Record(e Entry) {
 
 // enqueue queues an entry that has happened count times. The caller holds mu.
 func (l *Log) enqueue(e Entry, at, count int64) {
-	if r := l.counting[e]; e.Coalesce && r != nil {
-		r.count, r.last, r.stale = r.count+count, max(r.last, at), true
+	if r := l.coalescing[e]; e.Coalesce && r != nil {
+		r.count, r.last, r.dirty = r.count+count, max(r.last, at), true
 		return
 	}
 	if e.refused() && l.refusalBudget <= 0 {
 		e = Entry{Status: e.Status, Coalesce: true}
-		if r := l.counting[e]; r != nil {
-			r.count, r.last, r.stale = r.count+count, max(r.last, at), true
+		if r := l.coalescing[e]; r != nil {
+			r.count, r.last, r.dirty = r.count+count, max(r.last, at), true
 			return
 		}
 	} else if e.refused() {
@@ -135,10 +135,10 @@ func (l *Log) enqueue(e Entry, at, count int64) {
 	if failing {
 		l.failingQueued++
 	}
-	l.number++
-	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", at, l.cfg.Location, l.start, l.number), at: at, last: at, count: count}
+	l.lastSeq++
+	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", at, l.cfg.Location, l.processID, l.lastSeq), at: at, last: at, count: count}
 	if l.queue = append(l.queue, r); e.Coalesce {
-		l.counting[e] = r
+		l.coalescing[e] = r
 	}
 	l.wakeWriter()
 }
@@ -148,12 +148,12 @@ func (l *Log) wakeWriter() {
 	if len(l.queue) == 0 {
 		return
 	}
-	if l.unwritten == nil {
-		l.unwritten = make(chan struct{})
+	if l.drained == nil {
+		l.drained = make(chan struct{})
 	}
 	if !l.running {
 		l.running = true
-		l.writer.Go(l.write)
+		l.writer.Go(l.writeLoop)
 	}
 	select {
 	case l.wake <- struct{}{}:
@@ -164,9 +164,9 @@ func (l *Log) wakeWriter() {
 // Flush waits until all entries are written with their current counts, or until the context ends.
 func (l *Log) Flush(ctx context.Context) {
 	l.mu.Lock()
-	l.queueStale()
+	l.queueDirty()
 	l.wakeWriter()
-	wait := l.unwritten
+	wait := l.drained
 	l.mu.Unlock()
 	if wait != nil {
 		select {
@@ -178,21 +178,21 @@ func (l *Log) Flush(ctx context.Context) {
 
 // advanceMinute starts a new minute if the current one is over, and queues the final counts of the old one.
 func (l *Log) advanceMinute(now int64) {
-	if now/minute == l.minute {
+	if now/msPerMinute == l.minute {
 		return
 	}
-	passed := min(max(now/minute-l.minute, 0), Burst)
+	passed := min(max(now/msPerMinute-l.minute, 0), Burst)
 	l.refusalBudget = min(Burst, l.refusalBudget+int(passed)*Refill)
-	l.minute = now / minute
-	l.queueStale()
-	clear(l.counting)
+	l.minute = now / msPerMinute
+	l.queueDirty()
+	clear(l.coalescing)
 }
 
-// queueStale queues the records whose count has grown since they were written.
-func (l *Log) queueStale() {
-	for _, r := range l.counting {
-		if r.stale {
-			r.stale = false
+// queueDirty queues the records whose count has grown since they were written.
+func (l *Log) queueDirty() {
+	for _, r := range l.coalescing {
+		if r.dirty {
+			r.dirty = false
 			l.queue = append(l.queue, r)
 		}
 	}
@@ -207,7 +207,7 @@ func (l *Log) Close() {
 	}
 	l.closed = true
 	close(l.closing)
-	l.queueStale()
+	l.queueDirty()
 	l.wakeWriter()
 	l.mu.Unlock()
 	ended := make(chan struct{})
@@ -222,10 +222,10 @@ func (l *Log) Close() {
 	<-ended
 }
 
-// write is the writer's goroutine. It ends when the queue is empty and no count can grow.
-func (l *Log) write() {
+// writeLoop is the writer's goroutine. It ends when the queue is empty and no count can grow.
+func (l *Log) writeLoop() {
 	for {
-		list, wait := l.next()
+		list, wait := l.nextBatch()
 		if len(list) == 0 && wait == 0 {
 			l.report(nil, true)
 			return
@@ -254,26 +254,26 @@ func (l *Log) write() {
 }
 
 // report reports failed commits and lost entries, at most once a minute and at the end.
-func (l *Log) report(err error, end bool) {
-	l.reporting.Lock()
-	defer l.reporting.Unlock()
-	lost, now := l.lost.Load(), l.cfg.Clock.WallMs()/minute
-	if err == nil && lost == l.reported || now == l.reportedMinute && !end {
+func (l *Log) report(err error, final bool) {
+	l.reportMu.Lock()
+	defer l.reportMu.Unlock()
+	lost, now := l.lost.Load(), l.cfg.Clock.WallMs()/msPerMinute
+	if err == nil && lost == l.reported || now == l.reportedMinute && !final {
 		return
 	}
 	l.cfg.Report(lost, err)
 	l.reported, l.reportedMinute = lost, now
 }
 
-// next takes the entries of the next commit, which all belong to one tenant. If there are none, it returns how long to wait: until the minute
+// nextBatch takes the entries of the next commit, which all belong to one tenant. If there are none, it returns how long to wait: until the minute
 // ends or a retry is due. A wait of zero ends the writer.
-func (l *Log) next() (list []record, wait time.Duration) {
+func (l *Log) nextBatch() (list []record, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, mono := l.cfg.Clock.WallMs(), l.cfg.Clock.Monotonic()
 	l.advanceMinute(now)
-	if len(l.counting) > 0 && !l.closed {
-		wait = time.Duration(minute-now%minute) * time.Millisecond
+	if len(l.coalescing) > 0 && !l.closed {
+		wait = time.Duration(msPerMinute-now%msPerMinute) * time.Millisecond
 	}
 	l.queue = slices.DeleteFunc(l.queue, func(r *record) bool {
 		if rest := l.failing[r.logTenant()] - mono; rest > 0 && !l.closed {
@@ -285,7 +285,7 @@ func (l *Log) next() (list []record, wait time.Duration) {
 		if len(list) == maxBatch || len(list) > 0 && r.logTenant() != list[0].logTenant() {
 			return false
 		}
-		r.stale = false
+		r.dirty = false
 		list = append(list, *r)
 		return true
 	})
@@ -293,9 +293,9 @@ func (l *Log) next() (list []record, wait time.Duration) {
 	if len(list) > 0 {
 		return list, 0
 	}
-	if len(l.queue) == 0 && l.unwritten != nil {
-		close(l.unwritten)
-		l.unwritten = nil
+	if len(l.queue) == 0 && l.drained != nil {
+		close(l.drained)
+		l.drained = nil
 	}
 	l.running = wait > 0
 	return nil, wait

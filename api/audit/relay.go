@@ -24,15 +24,15 @@ type Relay struct {
 	log   *Log
 	ready chan struct{}
 
-	mu       sync.Mutex
-	batch    Batch
-	counting map[Entry]int // the index of each entry in which repeats are counted
-	refusals int           // distinct ones in the batch
+	mu         sync.Mutex
+	batch      Batch
+	coalescing map[Entry]int // the index of each entry in which repeats are counted
+	refusals   int           // distinct ones in the batch
 }
 
-// StartRelay diverts all later entries to the result.
+// StartRelay diverts all later entries to the returned Relay.
 func (l *Log) StartRelay() *Relay {
-	r := &Relay{log: l, ready: make(chan struct{}, 1), counting: map[Entry]int{}}
+	r := &Relay{log: l, ready: make(chan struct{}, 1), coalescing: map[Entry]int{}}
 	l.relay.Store(r)
 	return r
 }
@@ -41,19 +41,19 @@ func (l *Log) StartRelay() *Relay {
 func (r *Relay) record(e Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, known := r.counting[e]; !known && e.refused() {
+	if _, known := r.coalescing[e]; !known && e.refused() {
 		if r.refusals++; r.refusals > Burst {
 			e = Entry{Status: e.Status, Coalesce: true}
 		}
 	}
-	switch at, known := r.counting[e]; {
+	switch at, known := r.coalescing[e]; {
 	case known:
 		r.batch.Entries[at].Count++
 	case len(r.batch.Entries) >= maxQueued:
 		r.batch.Lost++
 	default:
 		if e.Coalesce {
-			r.counting[e] = len(r.batch.Entries)
+			r.coalescing[e] = len(r.batch.Entries)
 		}
 		r.batch.Entries = append(r.batch.Entries, relayedEntry{e, r.log.cfg.Clock.Monotonic(), 1})
 	}
@@ -71,7 +71,7 @@ func (r *Relay) Send(send func(Batch) error) error {
 	r.mu.Lock()
 	b := r.batch
 	r.batch, r.refusals = Batch{}, 0
-	clear(r.counting)
+	clear(r.coalescing)
 	r.mu.Unlock()
 	if len(b.Entries) == 0 {
 		return nil

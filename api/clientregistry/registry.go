@@ -33,8 +33,8 @@ import (
 const Retention = 48 * time.Hour
 
 const (
-	maxRecords   = 1_000_000 // of a fabric
-	maxQueued    = 100_000   // records of a fabric in memory
+	maxRecords   = 1_000_000 // per fabric
+	maxQueued    = 100_000   // unwritten records per fabric
 	maxBatch     = 1000      // records per commit
 	writeTimeout = 10 * time.Second
 	warnInterval = time.Minute
@@ -52,7 +52,7 @@ type Registry struct {
 	writers    sync.WaitGroup
 
 	mu       sync.Mutex
-	queues   map[*fabric.Fabric]map[string]int64 // at by key; a fabric is here while its writer runs
+	queues   map[*fabric.Fabric]map[string]int64 // connection times by record key; a fabric has an entry while its writer runs
 	drained  sync.Cond                           // signals that a fabric has left queues
 	nextWarn time.Duration
 }
@@ -106,7 +106,7 @@ func (r *Registry) Register(c *api.Call, client string) (at int64) {
 	if queue == nil {
 		queue = map[string]int64{}
 		r.queues[f] = queue
-		r.writers.Go(func() { r.write(f) })
+		r.writers.Go(func() { r.writeLoop(f) })
 	}
 	queue[key] = at
 	return at
@@ -134,8 +134,8 @@ func (r *Registry) Latest(c *api.Call, client string) (at int64) {
 	return at
 }
 
-// write commits the queue of a fabric until it is empty. Records that arrive during a commit share the next one.
-func (r *Registry) write(f *fabric.Fabric) {
+// writeLoop commits the queue of a fabric until it is empty. Records that arrive during a commit share the next one.
+func (r *Registry) writeLoop(f *fabric.Fabric) {
 	for {
 		r.mu.Lock()
 		records := r.queues[f]

@@ -17,15 +17,15 @@ import (
 type Authority struct {
 	name    string
 	mapping Mapping
-	trust   atomic.Pointer[trust]
+	trust   atomic.Pointer[trustStore]
 }
 
-// trust is one version of the files of an authority.
-type trust struct {
-	roots   *x509.CertPool
-	revoked map[revocation]bool
-	current context.Context // ends when other files replace these
-	replace context.CancelFunc
+// trustStore is one loaded version of an authority's CA certificates and revocation lists.
+type trustStore struct {
+	roots         *x509.CertPool
+	revoked       map[revocation]bool
+	untilReplaced context.Context // ends when other files replace these
+	markReplaced  context.CancelFunc
 }
 
 // revocation identifies a certificate as a revocation list does.
@@ -35,22 +35,22 @@ type revocation struct{ issuer, serial string }
 func NewAuthority(name string, m Mapping) (*Authority, error) {
 	m.Fabric = cmp.Or(m.Fabric, systemFabric)
 	a := &Authority{name: name, mapping: m}
-	a.trust.Store(newTrust())
+	a.trust.Store(newTrustStore())
 	return a, m.Validate()
 }
 
 const systemFabric = "_system"
 
-func newTrust() *trust {
-	t := &trust{roots: x509.NewCertPool(), revoked: map[revocation]bool{}}
-	t.current, t.replace = context.WithCancel(context.Background())
+func newTrustStore() *trustStore {
+	t := &trustStore{roots: x509.NewCertPool(), revoked: map[revocation]bool{}}
+	t.untilReplaced, t.markReplaced = context.WithCancel(context.Background())
 	return t
 }
 
 // Load replaces the certificates of the authority, in PEM, and its files of revocation lists, each in PEM or DER. It changes nothing if
 // it fails. A list stays in force after its next update is due, so that a location that is cut off does not lock out its devices.
 func (a *Authority) Load(certificates []byte, listFiles ...[]byte) error {
-	t := newTrust()
+	t := newTrustStore()
 	blocks, err := pemBlocks(certificates, "CERTIFICATE")
 	if err != nil {
 		return err
@@ -70,12 +70,12 @@ func (a *Authority) Load(certificates []byte, listFiles ...[]byte) error {
 			}
 		}
 		for _, list := range lists {
-			if err := t.addList(list, signers); err != nil {
+			if err := t.addRevocationList(list, signers); err != nil {
 				return err
 			}
 		}
 	}
-	a.trust.Swap(t).replace()
+	a.trust.Swap(t).markReplaced()
 	return nil
 }
 
@@ -94,7 +94,7 @@ func pemBlocks(text []byte, kind string) (blocks [][]byte, err error) {
 	return blocks, nil
 }
 
-func (t *trust) addList(der []byte, signers []*x509.Certificate) error {
+func (t *trustStore) addRevocationList(der []byte, signers []*x509.Certificate) error {
 	list, err := x509.ParseRevocationList(der)
 	if err != nil {
 		return fmt.Errorf("reading the revocation list, which must be of version 2: %w", err)
@@ -110,7 +110,7 @@ func (t *trust) addList(der []byte, signers []*x509.Certificate) error {
 }
 
 // verify returns the chains that lead from a client's certificate to the authority.
-func (t *trust) verify(presented []*x509.Certificate, now time.Time) ([][]*x509.Certificate, error) {
+func (t *trustStore) verify(presented []*x509.Certificate, now time.Time) ([][]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
 	for _, c := range presented[1:] {
 		intermediates.AddCert(c)
@@ -119,8 +119,8 @@ func (t *trust) verify(presented []*x509.Certificate, now time.Time) ([][]*x509.
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 }
 
-// revokes reports whether a list names any certificate of the chains.
-func (t *trust) revokes(chains [][]*x509.Certificate) bool {
+// isRevoked reports whether a list names any certificate of the chains.
+func (t *trustStore) isRevoked(chains [][]*x509.Certificate) bool {
 	return slices.ContainsFunc(slices.Concat(chains...), func(c *x509.Certificate) bool {
 		return t.revoked[revocation{string(c.RawIssuer), c.SerialNumber.String()}]
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Mapping says what the certificates of an authority stand for.
+// Mapping maps the certificates of an authority to a tenant, a fabric, roles and attributes.
 type Mapping struct {
 	Tenant     string            `json:"tenant"` // empty for the operator's tenant
 	Fabric     string            `json:"fabric"` // empty for _system
@@ -64,8 +64,8 @@ func (m *Mapping) Validate() error {
 	return nil
 }
 
-// attributesOf returns the attributes that come from a certificate. A missing field is an error, because an attribute of the same name
-// that the user root has would take its place.
+// attributesOf returns the attributes that come from a certificate. A missing field is an error, because the device would
+// otherwise inherit the root user's attribute of that name.
 func (m *Mapping) attributesOf(c *x509.Certificate) (value.Value, error) {
 	wanted := map[string]string{userAttribute: "cn"}
 	maps.Copy(wanted, m.Fields)
@@ -103,24 +103,24 @@ func Certificate(authorities []*Authority, chain []*x509.Certificate, now time.T
 		case err != nil:
 			reason = "the client certificate is not valid: " + err.Error()
 		case c.authority != nil:
-			return refusal("the client certificate belongs to two authorities, %s and %s: remove it from one", c.authority.name, a.name)
+			return rejectedDevice("the client certificate belongs to two authorities, %s and %s: remove it from one", c.authority.name, a.name)
 		default:
 			c.authority, expires = a, slices.MinFunc(chains[0], func(x, y *x509.Certificate) int { return x.NotAfter.Compare(y.NotAfter) }).NotAfter
-			if !t.revokes(chains) {
-				c.checked.Store(t)
+			if !t.isRevoked(chains) {
+				c.verifiedAgainst.Store(t)
 			}
 		}
 	}
 	if c.authority == nil {
-		return refusal("%s", reason)
+		return rejectedDevice("%s", reason)
 	}
 	if !now.Before(expires) { // Verify accepts the instant at which the gateway ends the connection
-		return refusal("the client certificate has expired")
+		return rejectedDevice("the client certificate has expired")
 	}
 	m := &c.authority.mapping
 	attributes, err := m.attributesOf(chain[0])
 	if err != nil {
-		return refusal("%v", err)
+		return rejectedDevice("%v", err)
 	}
 	c.holder = access.CertificateHolder{Tenant: m.Tenant, Subject: c.authority.name + "/" + attributes.String()}
 	for name, text := range m.Attributes {
@@ -132,23 +132,23 @@ func Certificate(authorities []*Authority, chain []*x509.Certificate, now time.T
 
 // certificate is the client certificate of a connection.
 type certificate struct {
-	chain     []*x509.Certificate
-	signedIn  time.Time
-	authority *Authority
-	holder    access.CertificateHolder
-	checked   atomic.Pointer[trust] // the CA files that it was last verified against, so that a message costs no signature check
+	chain           []*x509.Certificate
+	signedIn        time.Time
+	authority       *Authority
+	holder          access.CertificateHolder
+	verifiedAgainst atomic.Pointer[trustStore] // the CA files that it was last verified against, so that a message costs no signature check
 }
 
 func (c *certificate) identify(a *access.Access) (access.Identity, error) {
-	if t := c.authority.trust.Load(); t != c.checked.Load() {
+	if t := c.authority.trust.Load(); t != c.verifiedAgainst.Load() {
 		chains, err := t.verify(c.chain, c.signedIn)
 		if err != nil {
 			return access.Identity{}, unauthorized("the client certificate is not valid: %v", err)
 		}
-		if t.revokes(chains) {
+		if t.isRevoked(chains) {
 			return access.Identity{}, unauthorized("the client certificate is revoked")
 		}
-		c.checked.Store(t)
+		c.verifiedAgainst.Store(t)
 	}
 	return c.holder.Identify(a)
 }

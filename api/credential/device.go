@@ -21,7 +21,7 @@ import (
 type Device struct {
 	Fabric  string
 	Expires time.Time
-	Token   string // of an identity provider. Package api/enduser verifies it, in place of Identify
+	Token   string // an identity provider's token, which package api/enduser verifies in place of Identify
 
 	identify  func(*access.Access) (access.Identity, error)
 	authority *Authority // nil for a ticket
@@ -34,7 +34,7 @@ func Ticket(password string, now time.Time) *Device {
 	case t == nil:
 		return nil
 	case !now.Before(t.Expires):
-		return refusal("the ticket has expired: request a new one")
+		return rejectedDevice("the ticket has expired: request a new one")
 	}
 	return &Device{Fabric: t.Fabric, Expires: t.Expires, identify: t.Identify}
 }
@@ -47,15 +47,15 @@ func ProviderToken(password, fabric string, now time.Time) *Device {
 	t, err := issuer.ParseToken(password, now)
 	switch {
 	case err != nil:
-		return refusal("%v", err)
+		return rejectedDevice("%v", err)
 	case !now.Before(t.Expires):
-		return refusal("the token has expired: get a new one from its provider")
+		return rejectedDevice("the token has expired: get a new one from its provider")
 	}
 	return &Device{Fabric: fabric, Expires: t.Expires, Token: password}
 }
 
-// refusal returns a credential that always fails, so that the request path reports and audits it like any other.
-func refusal(format string, args ...any) *Device {
+// rejectedDevice returns a credential that always fails, so that the request path reports and audits it like any other.
+func rejectedDevice(format string, args ...any) *Device {
 	err := unauthorized(format, args...)
 	return &Device{identify: func(*access.Access) (access.Identity, error) { return access.Identity{}, err }}
 }
@@ -72,5 +72,5 @@ func (d *Device) UntilChange() context.Context {
 	if d == nil || d.authority == nil {
 		return context.Background()
 	}
-	return d.authority.trust.Load().current
+	return d.authority.trust.Load().untilReplaced
 }

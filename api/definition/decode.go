@@ -29,13 +29,13 @@ type decoder struct {
 	problems []Problem
 }
 
-func (d *decoder) fail(message string, below ...string) {
+func (d *decoder) fail(message string, subpath ...string) {
 	if len(d.problems) < maxProblems {
-		d.problems = append(d.problems, Problem{Path: append(append([]string{}, d.path...), below...), Message: message})
+		d.problems = append(d.problems, Problem{Path: append(append([]string{}, d.path...), subpath...), Message: message})
 	}
 }
 
-func (d *decoder) below(name string, v value.Value, into reflect.Value) {
+func (d *decoder) decodeChild(name string, v value.Value, into reflect.Value) {
 	d.path = append(d.path, name)
 	d.decode(v, into)
 	d.path = d.path[:len(d.path)-1]
@@ -72,13 +72,13 @@ func (d *decoder) decode(v value.Value, into reflect.Value) {
 				break
 			}
 			into.Set(reflect.Append(into, reflect.Zero(t.Elem())))
-			d.below(strconv.Itoa(i), item, into.Index(i))
+			d.decodeChild(strconv.Itoa(i), item, into.Index(i))
 		}
 	case t.Kind() == reflect.Map && v.Kind() == value.KindObject:
 		into.Set(reflect.MakeMap(t))
 		for _, m := range v.Members() {
 			element := reflect.New(t.Elem()).Elem()
-			d.below(m.Name, m.Value, element)
+			d.decodeChild(m.Name, m.Value, element)
 			into.SetMapIndex(reflect.ValueOf(m.Name), element)
 		}
 	case t.Kind() == reflect.Struct && (v.Kind() == value.KindObject || v.IsNull()):
@@ -91,18 +91,18 @@ func (d *decoder) decode(v value.Value, into reflect.Value) {
 func (d *decoder) decodeStruct(v value.Value, into reflect.Value) {
 	var known []string
 	for i := range into.NumField() {
-		m := memberOf(into.Type().Field(i))
+		m := parseFieldTags(into.Type().Field(i))
 		known = append(known, m.name)
 		switch given, present := v.Get(m.name); {
 		case given.IsNull() && m.required:
 			d.fail(m.name + " is missing")
-		case given.IsNull() && present && m.emptyDiffers:
+		case given.IsNull() && present && m.rejectsNull:
 			d.fail("want a list, or leave the member out", m.name)
 		case given.IsNull():
 		case len(m.enum) > 0 && !slices.Contains(m.enum, given.Str()):
 			d.fail(fmt.Sprintf("want one of %s, not %.40s", strings.Join(m.enum, ", "), given), m.name)
 		default:
-			d.below(m.name, given, into.Field(i))
+			d.decodeChild(m.name, given, into.Field(i))
 		}
 	}
 	for _, m := range v.Members() {

@@ -33,7 +33,7 @@ func schemaOf(t reflect.Type) map[string]any {
 		properties := map[string]any{}
 		var required []string
 		for field := range t.Fields() {
-			m, property := memberOf(field), schemaOf(field.Type)
+			m, property := parseFieldTags(field), schemaOf(field.Type)
 			properties[m.name], property["description"] = property, m.doc
 			if len(m.enum) > 0 {
 				property["enum"] = m.enum
@@ -67,16 +67,16 @@ func jsonType(t reflect.Type) string {
 	return "integer"
 }
 
-// member is what the tags of a struct field say.
-type member struct {
-	name, doc    string
-	enum         []string
-	required     bool
-	emptyDiffers bool // an empty list differs from an absent member, so null is ambiguous
+// fieldTags holds the parsed struct tags of one field.
+type fieldTags struct {
+	name, doc   string
+	enum        []string
+	required    bool
+	rejectsNull bool // an empty list differs from an absent member, so null is ambiguous
 }
 
-func memberOf(f reflect.StructField) member {
+func parseFieldTags(f reflect.StructField) fieldTags {
 	name, option, _ := strings.Cut(f.Tag.Get("json"), ",")
-	return member{name: name, doc: f.Tag.Get("doc"), enum: strings.Fields(f.Tag.Get("enum")), required: option == "",
-		emptyDiffers: option == "omitzero" && f.Type.Kind() == reflect.Slice}
+	return fieldTags{name: name, doc: f.Tag.Get("doc"), enum: strings.Fields(f.Tag.Get("enum")), required: option == "",
+		rejectsNull: option == "omitzero" && f.Type.Kind() == reflect.Slice}
 }

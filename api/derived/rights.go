@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/retained"
 )
 
-// limit applies the rule of the package comment to the rights of one call.
+// limit withdraws from one call the right to read derived streams whose sources it cannot see in full.
 type limit struct {
 	fabric *fabric.Fabric
 	roles  *policy.Rights // without the limit
@@ -33,12 +33,12 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 	if f == nil || rights.Fabric().Has(policy.Admin) {
 		return rights
 	}
-	rights = rights.KnowingStreams(func(name string) bool {
+	rights = rights.WithStreamLookup(func(name string) bool {
 		coll, ok := find(f, name)
 		return ok && coll.Stream != nil
 	})
 	l := &limit{fabric: f, roles: rights}
-	return rights.Limited(&policy.Limit{Withdrawn: l.withdrawn, Tightened: l.tightened, Copies: l.copies})
+	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, Copies: l.fieldCopies})
 }
 
 // find looks a collection up in a fabric, and then in its parent, whose collections a regional call can read.
@@ -52,12 +52,12 @@ func find(f *fabric.Fabric, name string) (*fabric.Collection, bool) {
 	return coll, ok
 }
 
-func (l *limit) copies(name string) map[string][]string {
+func (l *limit) fieldCopies(name string) map[string][]string {
 	coll, _ := find(l.fabric, name)
-	return retained.Copies(coll)
+	return retained.DerivedFields(coll)
 }
 
-func (l *limit) withdrawn(name string) policy.Right {
+func (l *limit) withdrawnRights(name string) policy.Right {
 	if name == queryworker.Collection { // a direct write would bypass the check of saved queries that pipelines use as sinks
 		if _, pipelines := find(l.fabric, reserved.Pipelines); pipelines {
 			return policy.Write | policy.Admin
@@ -78,8 +78,8 @@ func (l *limit) withdrawn(name string) policy.Right {
 	return 0
 }
 
-// tightened reports whether a stream that the call may be reading has got a source that the caller does not see.
-func (l *limit) tightened() bool {
+// hasTightened reports whether a stream that the call may be reading has gained a source that the caller cannot see.
+func (l *limit) hasTightened() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name := range l.readable {
@@ -90,16 +90,16 @@ func (l *limit) tightened() bool {
 	return false
 }
 
-// seesSources follows sources that are derived themselves. visited ends cycles, and is nil at first.
+// seesSources reports whether the caller can read all sources of a collection, recursively. visited breaks cycles, and is nil at first.
 func (l *limit) seesSources(coll *fabric.Collection, visited map[string]bool) bool {
 	sources := stream.Sources(coll)
 	if len(sources) > 0 && visited == nil {
 		visited = map[string]bool{}
 	}
-	return !slices.ContainsFunc(sources, func(source string) bool { return !l.sees(source, visited) })
+	return !slices.ContainsFunc(sources, func(source string) bool { return !l.seesSource(source, visited) })
 }
 
-func (l *limit) sees(source string, visited map[string]bool) bool {
+func (l *limit) seesSource(source string, visited map[string]bool) bool {
 	switch worker, isWorker := strings.CutPrefix(source, stream.WorkerSource); {
 	case source == stream.AllData:
 		return l.roles.SeesEverything()
@@ -120,7 +120,7 @@ func (l *limit) sees(source string, visited map[string]bool) bool {
 	if coll, ok := find(l.fabric, source); ok {
 		return l.seesSources(coll, visited)
 	}
-	return l.roles.KnowingStreams(func(string) bool { return true }).Collection(source).SeesAll() // the dropped source may have been a stream
+	return l.roles.WithStreamLookup(func(string) bool { return true }).Collection(source).SeesAll() // the dropped source may have been a stream
 }
 
 // WithTopics returns the rights of an MQTT client, in which topic patterns apply. The rights must come from Restrict. No pattern reaches

@@ -15,7 +15,7 @@ func (r *Registry) Authorize(id *access.Identity, op *operation.Spec) error {
 	case op.Diagnostic && id.User == access.EndUser: // anybody can become a guest
 		return r.requireAdmin(id)
 	case op.Right == operation.Admin && op.Scope == operation.OfFabric && !op.Data:
-		return r.requireChecked(id)
+		return r.requireRevocationCheck(id)
 	}
 	return nil
 }
@@ -28,12 +28,12 @@ func (r *Registry) requireAdmin(id *access.Identity) error {
 	if !rights.Fabric().Has(policy.Admin) {
 		return errcode.Fail(errcode.Forbidden, "an end user needs the right to admin the fabric to see the state of its locations: GET /nearest lists them")
 	}
-	return r.requireChecked(id)
+	return r.requireRevocationCheck(id)
 }
 
-// requireChecked refuses a ticket whose revocation cannot be checked, because this location has no copy of its fabric. Roles and settings
+// requireRevocationCheck refuses a ticket whose revocation cannot be checked, because this location has no copy of its fabric. Roles and settings
 // are stored outside the fabric, so a revoked ticket could otherwise change them here.
-func (r *Registry) requireChecked(id *access.Identity) error {
+func (r *Registry) requireRevocationCheck(id *access.Identity) error {
 	if err := r.Check(id, "", nil); !errors.Is(err, ErrNotHere) {
 		return err
 	}

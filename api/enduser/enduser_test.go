@@ -162,7 +162,7 @@ func TestKeysOutlastACutAndARestart(t *testing.T) {
 		for range 5 {
 			l.expect(l.token(), "")
 		}
-		if waited := time.Since(began); waited != staleWait {
+		if waited := time.Since(began); waited != staleKeyTimeout {
 			l.t.Errorf("the requests waited %v", waited)
 		}
 		l.provider.Key.Add(1)
@@ -183,7 +183,7 @@ func TestRecordsOfOtherLocations(t *testing.T) {
 		l.expect(token, "revoked")
 		time.Sleep(time.Second)
 		l.expect(l.token(), "")
-		l.store(reserved.EndUsers, "issuer:b", versioned("definition", value.String(`{"issuer":"b","audience":"shop","subjectPrefix":"a:"}`)))
+		l.store(reserved.EndUsers, "issuer:b", versionedDocument("definition", value.String(`{"issuer":"b","audience":"shop","subjectPrefix":"a:"}`)))
 		l.expect(l.token(), "same subjectPrefix")
 		l.must(DropIssuer(l.t.Context(), l.fabric, "b"))
 		id, err := l.authenticate(l.token())

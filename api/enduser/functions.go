@@ -31,7 +31,7 @@ func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, erro
 	o := origin{After: map[string]int64{}}
 	renewal := c.Caller != nil && c.Caller.Name() == subject
 	if !renewal || c.Caller.User != access.EndUser {
-		err = r.checkFreeSubject(c, subject)
+		err = r.checkSubjectAvailable(c, subject)
 	}
 	if err == nil && renewal { // a renewal must not outlive a revocation that came during the call, or the caller's issuer
 		o, err = r.inherit(c.Caller)
@@ -53,8 +53,8 @@ func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, erro
 	return value.Object(value.Member{Name: "ticket", Value: value.String(text)}, value.Member{Name: "expires", Value: value.Int(expires.Unix())}), err
 }
 
-// checkFreeSubject keeps a visitor who chooses a name at sign-up from becoming a user, or the subject of a provider.
-func (r *Registry) checkFreeSubject(c FunctionCall, subject string) error {
+// checkSubjectAvailable keeps a visitor who chooses a name at sign-up from impersonating a user or a provider's subject.
+func (r *Registry) checkSubjectAvailable(c FunctionCall, subject string) error {
 	current, err := r.snapshotOf(c.Fabric)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (r *Registry) checkFreeSubject(c FunctionCall, subject string) error {
 }
 
 func (c FunctionCall) readOptions(options value.Value) (access.Scope, time.Duration, error) {
-	scope, life, subject := access.Scope{Fabric: c.FabricName, Attributes: value.Object()}, access.ScopeLife, ""
+	scope, life, subject := access.Scope{Fabric: c.FabricName, Attributes: value.Object()}, access.DefaultScopeLifetime, ""
 	for _, o := range options.Members() {
 		valid := false
 		switch o.Name {
@@ -90,7 +90,7 @@ func (c FunctionCall) readOptions(options value.Value) (access.Scope, time.Durat
 			scope.Attributes, valid = o.Value, o.Value.Kind() == value.KindObject && !hasUser && !hasTenant
 		case "seconds":
 			seconds, whole := o.Value.Int64()
-			life, valid = time.Duration(seconds)*time.Second, whole && seconds >= 1 && seconds <= int64(access.MaxScopeLife.Seconds())
+			life, valid = time.Duration(seconds)*time.Second, whole && seconds >= 1 && seconds <= int64(access.MaxScopeLifetime.Seconds())
 		}
 		if !valid {
 			return scope, 0, errcode.Fail(errcode.BadParameter,

@@ -28,7 +28,7 @@ type trustedIssuer struct {
 	issuer.Definition
 	name     string
 	revision string // a hash of the definition
-	conflict error  // with an issuer that another location has stored at the same time
+	conflict error  // set if it conflicts with an issuer that another location stored concurrently
 	ring     *keyRing
 }
 
@@ -43,7 +43,7 @@ func jsonText(v any) string {
 	return string(text)
 }
 
-func versioned(name string, v value.Value) value.Value {
+func versionedDocument(name string, v value.Value) value.Value {
 	return value.Object(value.Member{Name: "version", Value: value.Int(formatVersion)}, value.Member{Name: name, Value: v})
 }
 
@@ -131,7 +131,7 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	if err := reserved.Ensure(ctx, f, reserved.EndUsers); err != nil {
 		return "", err
 	}
-	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+name, versioned("definition", value.String(jsonText(d))))
+	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+name, versionedDocument("definition", value.String(jsonText(d))))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		return "", err
 	}
@@ -140,7 +140,7 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	if t == nil {
 		return "", err
 	}
-	if err := t.ring.refresh(ctx, f, 0, fetchWait); err != nil {
+	if err := t.ring.refresh(ctx, f, 0, missingKeyTimeout); err != nil {
 		return fmt.Sprintf("the keys could not be fetched: %v", err), nil
 	}
 	if t.ring.keys.Load().Len() == 0 {

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	refreshInterval = 5 * time.Minute  // between fetches while tokens arrive
-	refetchInterval = 10 * time.Second // between fetches for tokens that no known key has signed
-	fetchTimeout    = 10 * time.Second
-	fetchWait       = 3 * time.Second // of a request that cannot go on without new keys
-	staleWait       = time.Second     // of a request whose key was not confirmed for two refresh intervals
+	refreshInterval   = 5 * time.Minute  // between fetches while tokens arrive
+	refetchInterval   = 10 * time.Second // between fetches for tokens that no known key has signed
+	fetchTimeout      = 10 * time.Second
+	missingKeyTimeout = 3 * time.Second // how long a request that needs new keys waits for them
+	staleKeyTimeout   = time.Second     // how long a request waits if its key has not been confirmed for two refresh intervals
 )
 
 var errNoAnswer = errors.New("the provider has not answered yet")
@@ -37,20 +37,20 @@ type storedKeys struct {
 // keyRing has the newest keys of an issuer that this machine has fetched or found in the fabric. Keys never expire, so that a location
 // that cannot reach the provider still verifies tokens.
 type keyRing struct {
-	registry   *Registry
-	name       string
-	definition issuer.Definition
-	keys       atomic.Pointer[issuer.Keys] // nil before the first; the pointer changes only with the keys
-	attempted  atomic.Int64                // when the last fetch ended, in Unix milliseconds
+	registry      *Registry
+	name          string
+	definition    issuer.Definition
+	keys          atomic.Pointer[issuer.Keys] // nil until keys are known; the pointer changes only when the keys do
+	lastAttemptMs atomic.Int64                // when the last fetch ended, in Unix milliseconds
 
-	mu      sync.Mutex
-	fetched int64  // orders the keys against those that other locations store
-	stored  string // the JWKS that the fabric has
-	last    *fetch
+	mu         sync.Mutex
+	fetchedMs  int64  // orders the keys against those that other locations store
+	storedJWKS string // the JWKS that the fabric has
+	lastFetch  *fetchAttempt
 }
 
-// fetch is one attempt to get the keys.
-type fetch struct {
+// fetchAttempt is one attempt to get the keys.
+type fetchAttempt struct {
 	done  chan struct{}
 	began time.Duration
 	ended bool  // guarded by keyRing.mu
@@ -61,21 +61,21 @@ type fetch struct {
 func (k *keyRing) adopt(s storedKeys) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.stored = ""; s.Source != k.definition.KeySource() {
+	if k.storedJWKS = ""; s.Source != k.definition.KeySource() {
 		return
 	}
-	if k.stored = s.JWKS; s.Fetched <= k.fetched {
+	if k.storedJWKS = s.JWKS; s.Fetched <= k.fetchedMs {
 		return
 	}
 	if keys, err := issuer.ParseKeys([]byte(s.JWKS)); err == nil {
 		k.install(keys, s.Fetched)
-		k.attempted.CompareAndSwap(0, s.Fetched)
+		k.lastAttemptMs.CompareAndSwap(0, s.Fetched)
 	}
 }
 
 // install makes keys the current ones. The caller holds k.mu.
 func (k *keyRing) install(keys *issuer.Keys, fetched int64) {
-	k.fetched = fetched
+	k.fetchedMs = fetched
 	if old := k.keys.Load(); old == nil || old.Text != keys.Text {
 		k.keys.Store(keys)
 		k.registry.cfg.Access().NotifyChange() // open feeds may depend on a key that is gone
@@ -84,7 +84,7 @@ func (k *keyRing) install(keys *issuer.Keys, fetched int64) {
 
 // age returns the time since the last attempt. A clock that was set back must not suspend fetching.
 func (k *keyRing) age() time.Duration {
-	return k.registry.now().Sub(time.UnixMilli(k.attempted.Load())).Abs()
+	return k.registry.now().Sub(time.UnixMilli(k.lastAttemptMs.Load())).Abs()
 }
 
 // current returns the keys, and renews old ones in the background. After a long pause it waits briefly for them, because the provider
@@ -93,7 +93,7 @@ func (k *keyRing) current(ctx context.Context, f *fabric.Fabric) *issuer.Keys {
 	if age := k.age(); age >= refreshInterval {
 		var wait time.Duration
 		if age >= 2*refreshInterval {
-			wait = staleWait
+			wait = staleKeyTimeout
 		}
 		_ = k.refresh(ctx, f, refreshInterval, wait) // the known keys remain, and the fetch logs its error
 	}
@@ -105,11 +105,11 @@ func (k *keyRing) current(ctx context.Context, f *fabric.Fabric) *issuer.Keys {
 func (k *keyRing) refresh(ctx context.Context, f *fabric.Fabric, interval, wait time.Duration) error {
 	clock := k.registry.cfg.Clock
 	k.mu.Lock()
-	if k.last == nil || k.last.ended && k.age() >= interval {
-		k.last = &fetch{done: make(chan struct{}), began: clock.Monotonic()}
-		k.start(f, k.last)
+	if k.lastFetch == nil || k.lastFetch.ended && k.age() >= interval {
+		k.lastFetch = &fetchAttempt{done: make(chan struct{}), began: clock.Monotonic()}
+		k.startFetch(f, k.lastFetch)
 	}
-	attempt, ended := k.last, k.last.ended
+	attempt, ended := k.lastFetch, k.lastFetch.ended
 	k.mu.Unlock()
 	if ended {
 		return attempt.err
@@ -128,7 +128,7 @@ func (k *keyRing) refresh(ctx context.Context, f *fabric.Fabric, interval, wait 
 	return errNoAnswer
 }
 
-func (k *keyRing) start(f *fabric.Fabric, attempt *fetch) {
+func (k *keyRing) startFetch(f *fabric.Fabric, attempt *fetchAttempt) {
 	r := k.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -147,7 +147,7 @@ func (k *keyRing) start(f *fabric.Fabric, attempt *fetch) {
 		}
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		k.attempted.Store(r.cfg.Clock.WallMs())
+		k.lastAttemptMs.Store(r.cfg.Clock.WallMs())
 		attempt.err, attempt.ended = err, true
 		close(attempt.done)
 	})
@@ -177,18 +177,18 @@ func (k *keyRing) get(ctx context.Context, address string) ([]byte, error) {
 	return answer.Body, err
 }
 
-// save uses fetched keys, and stores them if the fabric has others. If the fabric takes no writes here, the next fetch tries again.
+// save installs fetched keys, and stores them if the fabric's copy differs. If the fabric refuses the write, the next fetch tries again.
 func (k *keyRing) save(ctx context.Context, f *fabric.Fabric, keys *issuer.Keys) {
 	cfg := &k.registry.cfg
 	k.mu.Lock()
-	k.install(keys, max(cfg.Clock.WallMs(), k.fetched+1))
-	record, changed := storedKeys{Source: k.definition.KeySource(), Fetched: k.fetched, JWKS: keys.Text}, k.stored != keys.Text
+	k.install(keys, max(cfg.Clock.WallMs(), k.fetchedMs+1))
+	record, changed := storedKeys{Source: k.definition.KeySource(), Fetched: k.fetchedMs, JWKS: keys.Text}, k.storedJWKS != keys.Text
 	k.mu.Unlock()
 	current, _ := k.registry.snapshotOf(f) // nil after an error
 	if t := current.find(k.name); !changed || t == nil || t.ring != k {
 		return
 	}
-	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, keysPrefix+k.name, versioned("cache", value.String(jsonText(record))))
+	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, keysPrefix+k.name, versionedDocument("cache", value.String(jsonText(record))))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		cfg.Log.Debug("the keys of a token issuer were not stored", "fabric", f.Name(), "issuer", k.name, "error", err)
 		return

@@ -14,9 +14,9 @@
 //
 // # Revocation
 //
-// A ticket records the last revocation of its subject that the issuing location knew, and any later one ends it. So no clocks are compared,
-// and a ticket that a disconnected location issued in ignorance of a revocation ends too. A provider token is compared by its claim iat.
-// A derived ticket inherits these records.
+// A ticket records the last revocation of its subject that the issuing location knew of, and any later revocation invalidates
+// it. No clocks are compared, so this also covers a ticket that a disconnected location issued before it learned of a
+// revocation. A provider token is compared by its claim iat. A derived ticket inherits these records.
 package enduser
 
 import (
@@ -41,7 +41,7 @@ import (
 
 // Config is what a Registry needs of its location.
 type Config struct {
-	Access func() *access.Access // a location opens it after its API
+	Access func() *access.Access // a function, because a location opens Access after its API
 	Fabric func(tenant, name string) (*fabric.Fabric, error)
 	Send   func(ctx context.Context, r *requests.Request, key string) (requests.Answer, error) // blocks the same addresses as for functions
 	Clock  env.Clock
@@ -50,11 +50,11 @@ type Config struct {
 
 // Registry knows the issuers and revocations of all fabrics of a location. It is safe for concurrent use.
 type Registry struct {
-	cfg       Config
-	fabrics   sync.Map // of *state, by weak.Pointer[fabric.Fabric], so that a closed fabric is freed
-	tokens    cache[tokenKey, *verifiedToken]
-	tickets   cache[ticketKey, *ticket]
-	snapshots atomic.Uint64 // the number of the last one
+	cfg          Config
+	fabrics      sync.Map // *fabricState by weak.Pointer[fabric.Fabric], so that a closed fabric is freed
+	tokens       cache[tokenKey, *verifiedToken]
+	tickets      cache[ticketKey, *ticket]
+	lastSnapshot atomic.Uint64 // the number of the newest snapshot
 
 	mu      sync.Mutex      // for adding to fabrics and fetches
 	ctx     context.Context // of fetches, which outlive the request that starts them
@@ -84,11 +84,11 @@ func unauthorized(format string, args ...any) error {
 		WithHelp("Sign in to the application again. If a new token fails too, compare its claims with `selvedge issuer list`.")
 }
 
-// state caches the issuers of one open fabric, and detects changes of issuers and revocations.
-type state struct {
+// fabricState caches the issuers of one open fabric, and detects changes of issuers and revocations.
+type fabricState struct {
 	changes atomic.Uint64 // counts the groups of commits that have changed an issuer or a revocation
 	current atomic.Pointer[snapshot]
-	loading sync.Mutex
+	loadMu  sync.Mutex
 }
 
 // snapshot has the issuers of a fabric, and is valid until an issuer, a revocation or the schema changes.
@@ -100,23 +100,23 @@ type snapshot struct {
 	issuers []*trustedIssuer
 }
 
-func (r *Registry) stateOf(f *fabric.Fabric) *state {
+func (r *Registry) stateOf(f *fabric.Fabric) *fabricState {
 	key := weak.Make(f)
 	if s, ok := r.fabrics.Load(key); ok {
-		return s.(*state)
+		return s.(*fabricState)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s, ok := r.fabrics.Load(key); ok {
-		return s.(*state)
+		return s.(*fabricState)
 	}
 	for old := range r.fabrics.Range {
 		if old.(weak.Pointer[fabric.Fabric]).Value() == nil {
 			r.fabrics.Delete(old)
 		}
 	}
-	s, notify := new(state), r.cfg.Access().NotifyChange
-	f.Observers().Add(func(record *changelog.Record) { // it ends with the fabric
+	s, notify := new(fabricState), r.cfg.Access().NotifyChange
+	f.Observers().Add(func(record *changelog.Record) { // the observer lives as long as the fabric
 		if record == nil || concernsEndUsers(record) {
 			s.changes.Add(1)
 			notify()
@@ -147,13 +147,13 @@ func (r *Registry) snapshotOf(f *fabric.Fabric) (*snapshot, error) {
 	if old := s.current.Load(); isCurrent(old) {
 		return old, nil
 	}
-	s.loading.Lock()
-	defer s.loading.Unlock()
+	s.loadMu.Lock()
+	defer s.loadMu.Unlock()
 	old := s.current.Load()
 	if isCurrent(old) {
 		return old, nil
 	}
-	fresh := &snapshot{number: r.snapshots.Add(1), changes: s.changes.Load(), schema: weak.Make(f.Schema())}
+	fresh := &snapshot{number: r.lastSnapshot.Add(1), changes: s.changes.Load(), schema: weak.Make(f.Schema())}
 	var err error
 	if fresh.issuers, err = r.loadIssuers(f, old); err != nil {
 		return nil, errcode.From(err)

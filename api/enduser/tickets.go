@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	revocationLife  = issuer.MaxAge + access.MaxScopeLife // outlasts every credential that it ends
+	revocationTTL   = issuer.MaxAge + access.MaxScopeLifetime // outlasts every credential that a revocation invalidates
 	maxSubjectBytes = 4 << 10
 	maxOriginBytes  = 8 << 10
 	systemFabric    = "_system" // cannot be dropped
 )
 
-// ErrNotHere says that a ticket may be revoked, because this location does not hold its fabric.
+// ErrNotHere means that a ticket's revocation cannot be checked, because this location does not hold its fabric.
 var ErrNotHere = errors.New("this location does not hold the fabric of the ticket, so it cannot tell whether that is revoked")
 
 // origin is the content of access.Identity.Origin: what a credential depends on besides its signature.
@@ -37,7 +37,7 @@ type origin struct {
 	After map[string]int64 `json:"after,omitempty"`
 }
 
-// fabricID tells a fabric from an earlier one with its name, whose subjects were other people.
+// fabricID distinguishes a fabric from an earlier one of the same name, whose subjects were different people.
 func fabricID(f *fabric.Fabric) string {
 	_, members := f.Membership()
 	return hashOf(fmt.Sprintf("%s %d", members.Fabric(), members.Created().Time))[:16]
@@ -45,11 +45,11 @@ func fabricID(f *fabric.Fabric) string {
 
 type ticketKey struct{ tenant, scope, origin string }
 
-// ticket is a decoded identity.
+// ticket is the cached, decoded form of an identity's scope and origin.
 type ticket struct {
-	origin     origin
-	fabricName string
-	passed     atomic.Uint64 // the number of the last snapshot that accepted the ticket; a pointer would keep old ones in memory
+	origin           origin
+	fabricName       string
+	acceptedSnapshot atomic.Uint64 // the number of the last snapshot that accepted the ticket; a pointer would keep old ones in memory
 }
 
 func (r *Registry) decode(id *access.Identity) (*ticket, error) {
@@ -72,8 +72,8 @@ func (r *Registry) decode(id *access.Identity) (*ticket, error) {
 	return t, nil
 }
 
-// Check refuses a ticket or provider token whose subject was revoked, or whose issuer was removed or changed. Other credentials pass.
-// f is the fabric of the request with its name, or nil. Check returns ErrNotHere if it cannot tell.
+// Check refuses a ticket or provider token whose subject was revoked, or whose issuer was removed or changed. Other credentials
+// pass. name and f are the request's fabric; f may be nil. Check returns ErrNotHere if this location lacks the ticket's fabric.
 func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) error {
 	if !id.IsTicket() {
 		return nil
@@ -92,11 +92,11 @@ func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) err
 		return ErrNotHere
 	}
 	current, err := r.snapshotOf(f)
-	if err != nil || t.passed.Load() == current.number {
+	if err != nil || t.acceptedSnapshot.Load() == current.number {
 		return err
 	}
 	if err = t.origin.check(f, current); err == nil {
-		t.passed.Store(current.number)
+		t.acceptedSnapshot.Store(current.number)
 	}
 	return err
 }
@@ -210,7 +210,7 @@ func (r *Registry) Revoke(tx *fabric.Tx, subject string) error {
 		return err
 	}
 	at := max(r.cfg.Clock.WallMs(), last+1)
-	doc := versioned("at", value.Int(at)).With("expireAt", value.Int(time.UnixMilli(at).Add(revocationLife).Unix()))
+	doc := versionedDocument("at", value.Int(at)).With("expireAt", value.Int(time.UnixMilli(at).Add(revocationTTL).Unix()))
 	_, err = tx.Write(fabric.NewWrite(fabric.Upsert, reserved.Revocations, hashOf(subject), doc))
 	return err
 }

@@ -97,7 +97,7 @@ func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *snapshot, c 
 			c.Fabric, token.Issuer, strings.Join(token.Audience, " "))
 	}
 	t := s.issuers[i]
-	keys, err := t.ring.signersOf(ctx, f, token, !c.Followed)
+	keys, err := t.ring.verifySignature(ctx, f, token, !c.Followed)
 	if err != nil {
 		return nil, err
 	}
@@ -115,21 +115,22 @@ func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *snapshot, c 
 	return &verifiedToken{identity: id, subject: access.TicketPrefix + subject, expires: token.Expires, issuer: t.name, revision: t.revision, keys: keys}, err
 }
 
-// signersOf returns the keys, if one of them has signed the token. Otherwise the provider may have a new key, so it fetches them again.
-func (k *keyRing) signersOf(ctx context.Context, f *fabric.Fabric, token *issuer.Token, mayFetch bool) (*issuer.Keys, error) {
+// verifySignature returns the key set that has the token's signing key. If no known key matches and mayFetch is set, it fetches
+// the keys again, because the provider may have a new one.
+func (k *keyRing) verifySignature(ctx context.Context, f *fabric.Fabric, token *issuer.Token, mayFetch bool) (*issuer.Keys, error) {
 	known := k.current(ctx, f)
 	if known != nil && token.SignedBy(known) {
 		return known, nil
 	}
 	err := errNoAnswer
 	if mayFetch {
-		err = k.refresh(ctx, f, refetchInterval, fetchWait)
+		err = k.refresh(ctx, f, refetchInterval, missingKeyTimeout)
 	}
 	keys := k.keys.Load()
 	switch {
 	case keys != known && token.SignedBy(keys):
 		return keys, nil
-	case err != nil && (keys == nil || !token.NamesKey(keys)): // the cause may name internal addresses, so it is only logged
+	case err != nil && (keys == nil || !token.HasKeyIDIn(keys)): // the cause may name internal addresses, so it is only logged
 		return nil, errcode.Fail(errcode.ProviderUnreachable, "the key of the token is not known here, and the keys of its issuer could not be fetched").
 			WithHelp("Try again in a moment. An administrator gets the cause by storing the issuer again with PUT /issuers/NAME.")
 	}

@@ -19,29 +19,29 @@ type Filter struct {
 	rights *policy.Rights
 	// replay is set for feeds whose reader knows only what they deliver: feeds from the start. If the previous state of a
 	// document is no longer known, such a feed decides by what it has shown.
-	replay bool
-	shown  map[uint64]struct{} // for a replay: hashes of the collection and the key
-	lost   bool                // the filter could not decide on a change
+	replay      bool
+	shown       map[uint64]struct{} // for a replay: hashes of the collection and the key
+	undecidable bool                // the filter lacked the history to decide on a change, so the feed must end
 }
 
 // maxShownDocuments limits the documents that a feed remembers having shown.
 const maxShownDocuments = 1_000_000
 
-// New returns a filter for a reader with rights, where nil is all. replay says that the reader knows only what the feed delivers.
+// New returns a filter for a reader's rights; nil rights allow everything. replay says that the reader knows only what the feed delivers.
 func New(rights *policy.Rights, replay bool) *Filter { return &Filter{rights: rights, replay: replay} }
 
 // Err returns the error that ends a feed that can no longer tell which documents have left the caller's view.
 func (f *Filter) Err() error {
 	switch {
-	case f.lost:
-		return historyGone()
+	case f.undecidable:
+		return errHistoryGone()
 	case len(f.shown) > maxShownDocuments:
 		return errcode.Fail(errcode.ResourceLimit, "the feed has reached its limit of %d documents from collections with row restrictions: read the collections again, then follow from now", maxShownDocuments)
 	}
 	return nil
 }
 
-func historyGone() error {
+func errHistoryGone() error {
 	return errcode.Fail(errcode.HistoryGone, "a role restricts the rows that the caller sees, and this location no longer knows which rows have become hidden since the token: read the collections again, then follow from now")
 }
 
@@ -58,7 +58,7 @@ func (f *Filter) CheckResume(feed *fabric.Feed) error {
 		return errcode.From(err)
 	}
 	if !known {
-		return historyGone()
+		return errHistoryGone()
 	}
 	return nil
 }
@@ -80,19 +80,19 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 		return true
 	}
 	if ch.Type == "write" && ch.Document == nil { // a later change has the document
-		if ch.After == nil || rights.SeesRows() || showsStored(rights, ch, ch.After) {
-			f.lost = f.lost || ch.After == nil && !f.replay && !rights.SeesRows()
+		if ch.After == nil || rights.SeesRows() || isStateVisible(rights, ch, ch.After) {
+			f.undecidable = f.undecidable || ch.After == nil && !f.replay && !rights.SeesRows()
 			return false
 		}
 		ch.Type = "remove" // this write hides the document, so the later change finds it hidden and reports no removal
 	}
 	ch.Operations = nil // they may name hidden fields
-	seen := ch.Document != nil && filterDocument(rights, ch)
-	before := !seen && f.wasVisible(rights, ch)
+	visible := ch.Document != nil && filterDocument(rights, ch)
+	wasVisible := !visible && f.wasVisible(rights, ch)
 	if f.replay {
-		f.remember(ch, seen)
+		f.remember(ch, visible)
 	}
-	if seen {
+	if visible {
 		return true
 	}
 	if ch.Document != nil { // the document has left the caller's view
@@ -101,7 +101,7 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 	if stamp, _, ok := fabric.ParseRev(ch.Rev); ok { // the hash in the revision covers hidden data
 		ch.Rev = fabric.FormatRev(stamp, 0)
 	}
-	return before
+	return wasVisible
 }
 
 // wasVisible reports whether the caller could see a document before a change.
@@ -110,17 +110,17 @@ func (f *Filter) wasVisible(rights *policy.Collection, ch *fabric.FeedChange) bo
 	case rights.SeesRows():
 		return true
 	case ch.Before != nil:
-		return showsStored(rights, ch, ch.Before)
+		return isStateVisible(rights, ch, ch.Before)
 	case f.replay:
 		_, shown := f.shown[documentHash(ch)]
 		return shown
 	}
-	f.lost = true
+	f.undecidable = true
 	return false
 }
 
-// showsStored reports whether the caller sees a stored state of the changed document. An empty text stands for no document.
-func showsStored(rights *policy.Collection, ch *fabric.FeedChange, text []byte) bool {
+// isStateVisible reports whether the caller sees a stored state of the changed document. An empty text stands for no document.
+func isStateVisible(rights *policy.Collection, ch *fabric.FeedChange, text []byte) bool {
 	if len(text) == 0 {
 		return false
 	}
@@ -129,9 +129,9 @@ func showsStored(rights *policy.Collection, ch *fabric.FeedChange, text []byte) 
 }
 
 // remember records whether the caller sees a document after a change.
-func (f *Filter) remember(ch *fabric.FeedChange, seen bool) {
+func (f *Filter) remember(ch *fabric.FeedChange, visible bool) {
 	switch {
-	case !seen:
+	case !visible:
 		delete(f.shown, documentHash(ch))
 	case f.shown == nil:
 		f.shown = map[uint64]struct{}{}

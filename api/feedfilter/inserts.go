@@ -25,7 +25,7 @@ type Inserts struct {
 	pending map[uint64]Effect
 }
 
-// NewInserts returns an Inserts that replaces the calls of filter.Apply. keyValue says that the feed is of a key-value collection.
+// NewInserts wraps filter; call its Apply instead of filter.Apply. keyValue says that the feed is of a key-value collection.
 func NewInserts(filter *Filter, keyValue bool) *Inserts {
 	return &Inserts{filter: filter, keyValue: keyValue, pending: map[uint64]Effect{}}
 }
@@ -56,8 +56,8 @@ func (n *Inserts) Apply(ch *fabric.FeedChange) (visible bool, effect Effect) {
 	return true, effect
 }
 
-// effectOf returns the effect of one write. The changelog forgets previous states, but not that there was none. An ordered feed has
-// no states once a transaction has left memory, or if it changed nothing at this location; then its operations decide.
+// effectOf classifies one write. The changelog forgets a document's previous state, but remembers if it had none. An ordered
+// feed has no states once a transaction has left memory, or if it changed nothing at this location; then its operations decide.
 func (n *Inserts) effectOf(ch *fabric.FeedChange) Effect {
 	f := n.filter
 	noChange := ch.After != nil && len(ch.After) == 0 && ch.Before != nil && len(ch.Before) == 0

@@ -18,7 +18,7 @@ type Memberships struct {
 	rights     *policy.Rights
 	collection string // empty for the whole fabric
 	digest     string // empty if the feed depends on no membership
-	err        error  // final, because the feed may have dropped a message
+	err        error  // sticky, because the feed may have dropped a message
 }
 
 // NewMemberships begins a feed, and returns since without its digest. It refuses a token that was issued under other memberships.
@@ -26,12 +26,12 @@ func NewMemberships(rights *policy.Rights, collection, since string) (Membership
 	m := Memberships{rights: rights, collection: collection, digest: rights.MembershipDigest(collection)}
 	since, digest, marked := strings.Cut(since, digestSeparator)
 	if marked && digest != m.digest {
-		return m, since, membershipsChanged()
+		return m, since, errMembershipsChanged()
 	}
 	return m, since, nil
 }
 
-func membershipsChanged() error {
+func errMembershipsChanged() error {
 	return errcode.Fail(errcode.HistoryGone, "the memberships of the caller have changed: read the collections again, then follow from now")
 }
 
@@ -71,7 +71,7 @@ func (m *Memberships) check() error {
 		return m.err
 	}
 	if m.rights, m.err = m.rights.Current(); m.err == nil && m.rights.MembershipDigest(m.collection) != m.digest {
-		m.err = membershipsChanged()
+		m.err = errMembershipsChanged()
 	}
 	return m.err
 }

@@ -17,21 +17,21 @@ import (
 )
 
 const (
-	// grace is how long requests wait for a copy after it starts. A small fabric
+	// copyGracePeriod is how long requests wait for a copy after it starts. A small fabric
 	// arrives in that time, so nothing is forwarded.
-	grace = 2 * time.Second
-	// switchLag is how far the local copy may lag behind the forwarded replies
+	copyGracePeriod = 2 * time.Second
+	// maxSwitchLag is how far the local copy may lag behind the forwarded replies
 	// when it takes over. Under steady writes it never catches up completely.
-	switchLag = time.Second
+	maxSwitchLag = time.Second
 
-	keyTTL    = 10 * time.Minute // as long as a holder remembers an idempotency key
-	leaseLife = time.Hour        // the default limit for cursors and transactions
-	maxPins   = 1 << 20
+	keyTTL   = 10 * time.Minute // as long as a holder remembers an idempotency key
+	leaseTTL = time.Hour        // the default limit for cursors and transactions
+	maxPins  = 1 << 20
 )
 
 // Config holds the dependencies of a Forwarder.
 type Config struct {
-	ID             string // of the fabric
+	ID             string // the fabric's id
 	Fabric, System *fabric.Fabric
 	Clock          env.Clock
 	// Holders lists the other locations that have the fabric and are up, nearest
@@ -49,25 +49,25 @@ type Forwarder struct {
 	cfg  Config
 	idle atomic.Bool // the local copy serves everything, and there is nothing to wait for
 
-	mu        sync.Mutex
-	began     time.Duration // monotonic, like all times here
-	installed chan struct{} // closed when the snapshot is in place
-	local     bool          // requests have switched to the local copy
-	answered  clock.Vector  // covers all forwarded replies; nil once the local copy covers them
-	mark      clock.Vector  // the value of answered at markedAt; the local copy takes over if it reaches mark within switchLag
-	markedAt  time.Duration
-	pins      map[uint64]pin // by the hash of a lease or an idempotency key
-	sweptAt   time.Duration
-	holders   []mesh.Peer // a cache of Config.Holders, without those that have failed since
-	listedAt  time.Duration
-	current   mesh.Peer // the holder that answered last; zero when it has failed since
-	probing   bool
+	mu            sync.Mutex
+	began         time.Duration // monotonic, like all times here
+	installed     chan struct{} // closed when the snapshot is in place
+	switched      bool          // requests have switched to the local copy
+	replyVector   clock.Vector  // covers all forwarded replies; nil once the local copy covers them
+	catchUpTarget clock.Vector  // replyVector as of targetSetAt; the local copy takes over if it gets there within maxSwitchLag
+	targetSetAt   time.Duration
+	pins          map[uint64]pin // by the hash of a lease or an idempotency key
+	sweptAt       time.Duration
+	holders       []mesh.Peer // a cache of Config.Holders, without those that have failed since
+	listedAt      time.Duration
+	lastHolder    mesh.Peer // the holder that answered last; zero when it has failed since
+	probing       bool
 }
 
 // pin binds requests to the holder that has their state.
 type pin struct {
 	holder   mesh.Peer
-	until    time.Duration
+	expires  time.Duration
 	repeated bool // a second request has come with the key
 }
 
@@ -96,7 +96,7 @@ func (f *Forwarder) Restart() {
 		f.installed = make(chan struct{})
 	}
 	now := f.cfg.Clock.Monotonic()
-	f.began, f.local, f.mark, f.markedAt, f.listedAt = now, false, nil, now-switchLag, now-listLife
+	f.began, f.switched, f.catchUpTarget, f.targetSetAt, f.listedAt = now, false, nil, now-maxSwitchLag, now-holderListTTL
 	f.idle.Store(false)
 }
 
@@ -122,11 +122,11 @@ func (f *Forwarder) Local() bool {
 	return f.trySwitch()
 }
 
-// Remote reports whether a request must run at a holder. Early in the copy it first waits for the copy, at most until ctx ends.
-func (f *Forwarder) Remote(ctx context.Context, a Affinity) bool {
+// MustForward reports whether a request must run at a holder. Early in the copy it first waits for the copy, at most until ctx ends.
+func (f *Forwarder) MustForward(ctx context.Context, a Affinity) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if remaining, installed := f.began+grace-f.cfg.Clock.Monotonic(), f.installed; remaining > 0 && !f.isInstalled() {
+	if remaining, installed := f.began+copyGracePeriod-f.cfg.Clock.Monotonic(), f.installed; remaining > 0 && !f.isInstalled() {
 		f.mu.Unlock()
 		timer := f.cfg.Clock.Timer(remaining)
 		select {
@@ -138,14 +138,14 @@ func (f *Forwarder) Remote(ctx context.Context, a Affinity) bool {
 		f.mu.Lock()
 	}
 	local := f.trySwitch()
-	_, pinned := f.pinned(a)
+	_, pinned := f.pinnedHolder(a)
 	return !local || pinned
 }
 
-// AwaitAnswered waits until the local copy has everything that forwarded replies have shown. A request calls it before it runs here.
-func (f *Forwarder) AwaitAnswered(ctx context.Context) error {
+// AwaitForwardedReplies waits until the local copy has everything that forwarded replies have shown. A request calls it before it runs here.
+func (f *Forwarder) AwaitForwardedReplies(ctx context.Context) error {
 	f.mu.Lock()
-	answered := f.answered
+	answered := f.replyVector
 	f.mu.Unlock()
 	return f.cfg.Fabric.Await(ctx, answered)
 }
@@ -155,23 +155,23 @@ func (f *Forwarder) trySwitch() bool {
 	now := f.cfg.Clock.Monotonic()
 	if now-f.sweptAt > time.Minute {
 		f.sweptAt = now
-		maps.DeleteFunc(f.pins, func(_ uint64, p pin) bool { return p.until < now })
+		maps.DeleteFunc(f.pins, func(_ uint64, p pin) bool { return p.expires < now })
 	}
 	switch {
 	case !f.isInstalled():
-	case len(f.answered) == 0 || f.covers(f.answered):
-		f.local, f.answered = true, nil
+	case len(f.replyVector) == 0 || f.hasApplied(f.replyVector):
+		f.switched, f.replyVector = true, nil
 		if len(f.pins) == 0 {
 			f.pins = map[uint64]pin{} // frees the buckets
 			f.idle.Store(true)
 		}
-	case f.local || !f.covers(f.mark):
-	case now-f.markedAt < switchLag:
-		f.local = true
+	case f.switched || !f.hasApplied(f.catchUpTarget):
+	case now-f.targetSetAt < maxSwitchLag:
+		f.switched = true
 	default:
-		f.mark, f.markedAt = f.answered, now
+		f.catchUpTarget, f.targetSetAt = f.replyVector, now
 	}
-	return f.local
+	return f.switched
 }
 
 // isInstalled reports whether the snapshot is in place. The caller holds the lock.
@@ -184,15 +184,15 @@ func (f *Forwarder) isInstalled() bool {
 	}
 }
 
-// covers reports whether the local copy has applied v. Unlike a comparison of vectors, it ignores entries that were lost with an evicted location.
-func (f *Forwarder) covers(v clock.Vector) bool {
+// hasApplied reports whether the local copy has applied v. Unlike a comparison of vectors, it ignores entries that were lost with an evicted location.
+func (f *Forwarder) hasApplied(v clock.Vector) bool {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	return f.cfg.Fabric.Await(ended, v) == nil
 }
 
-// pinned finds the holder that a request is bound to. The caller holds the lock.
-func (f *Forwarder) pinned(a Affinity) (mesh.Peer, bool) {
+// pinnedHolder finds the holder that a request is bound to. The caller holds the lock.
+func (f *Forwarder) pinnedHolder(a Affinity) (mesh.Peer, bool) {
 	if p, ok := f.pins[leaseHash(a.Lease)]; ok && a.Lease != "" {
 		return p.holder, true
 	}
@@ -202,7 +202,7 @@ func (f *Forwarder) pinned(a Affinity) (mesh.Peer, bool) {
 
 // pin binds a hash to a holder. The caller holds the lock.
 func (f *Forwarder) pin(hash uint64, holder mesh.Peer, life time.Duration) {
-	f.pins[hash] = pin{holder: holder, until: f.cfg.Clock.Monotonic() + life}
+	f.pins[hash] = pin{holder: holder, expires: f.cfg.Clock.Monotonic() + life}
 	f.idle.Store(false)
 }
 
@@ -217,10 +217,10 @@ func (f *Forwarder) bindKey(a Affinity, wanted mesh.Peer) (holder mesh.Peer, was
 		p.repeated = true
 		f.pins[keyHash(a.Key)] = p
 	}
-	if holder, ok := f.pinned(a); ok {
+	if holder, ok := f.pinnedHolder(a); ok {
 		return holder, true, nil
 	}
-	if f.local {
+	if f.switched {
 		return wanted, false, ErrLocal
 	}
 	if a.Key != "" && len(f.pins) >= maxPins {
@@ -252,23 +252,23 @@ func (f *Forwarder) renewKey(a Affinity, holder mesh.Peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if p, ok := f.pins[keyHash(a.Key)]; ok {
-		p.until = f.cfg.Clock.Monotonic() + keyTTL
+		p.expires = f.cfg.Clock.Monotonic() + keyTTL
 		f.pins[keyHash(a.Key)] = p
 	} else if a.Lease == "" { // the binding expired while the request ran
 		f.pin(keyHash(a.Key), holder, keyTTL)
 	}
 }
 
-// record stores what a reply has shown and opened, before the client gets it.
-func (f *Forwarder) record(holder mesh.Peer, a Affinity, reply *Reply) {
+// recordReply notes the version vector of a reply, and any cursor or transaction that it has opened, before the client gets it.
+func (f *Forwarder) recordReply(holder mesh.Peer, a Affinity, reply *Reply) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.answered = f.answered.Max(reply.Seen)
+	f.replyVector = f.replyVector.Max(reply.Seen)
 	f.idle.Store(false)
 	if reply.Lease != "" {
-		f.pin(leaseHash(reply.Lease), holder, leaseLife)
+		f.pin(leaseHash(reply.Lease), holder, leaseTTL)
 	}
 	if _, used := f.pins[leaseHash(a.Lease)]; used {
-		f.pin(leaseHash(a.Lease), holder, leaseLife)
+		f.pin(leaseHash(a.Lease), holder, leaseTTL)
 	}
 }

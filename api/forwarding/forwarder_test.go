@@ -49,7 +49,7 @@ func newRig(t *testing.T) *rig {
 	r.Forwarder = New(Config{ID: "shop", Fabric: local, System: local, Clock: r.clock, Call: r.call,
 		Holders: func() []mesh.Peer { return []mesh.Peer{{Name: "near"}, {Name: "far"}} },
 		Go:      func(func(context.Context)) {}})
-	r.clock.now = grace
+	r.clock.now = copyGracePeriod
 	return r
 }
 
@@ -103,14 +103,14 @@ func TestWriteInDoubtStaysWithItsHolder(t *testing.T) {
 	}
 	r.Installed()
 	r.fails["near"] = mesh.ErrUnsent
-	if !r.Remote(t.Context(), a) || r.Remote(t.Context(), Affinity{Key: "other"}) {
+	if !r.MustForward(t.Context(), a) || r.MustForward(t.Context(), Affinity{Key: "other"}) {
 		t.Error("only the repeat has to be forwarded")
 	}
 	if asked, err := r.send(a, false); asked != "near" || err == nil || errors.Is(err, ErrLocal) {
 		t.Errorf("the repeat went to %q: %v", asked, err)
 	}
 	r.clock.now += keyTTL + time.Minute
-	if r.Remote(t.Context(), Affinity{}) || !r.Idle() {
+	if r.MustForward(t.Context(), Affinity{}) || !r.Idle() {
 		t.Error("the key is never forgotten")
 	}
 }
@@ -120,12 +120,12 @@ func TestEarlierVersionsLeaveTheLocationNotReady(t *testing.T) {
 	r := newRig(t)
 	r.fails["near"], r.fails["far"] = &mesh.CallError{Code: codeUnknown}, &mesh.CallError{Code: codeUnknown}
 	r.probe(t.Context(), r.candidates())
-	r.clock.now += listLife
+	r.clock.now += holderListTTL
 	if _, err := r.send(Affinity{}, false); r.Serving() || err == nil || !strings.Contains(err.Error(), "earlier version") {
 		t.Errorf("serving %t, %v", r.Serving(), err)
 	}
 	delete(r.fails, "far")
-	r.clock.now += listLife
+	r.clock.now += holderListTTL
 	if r.probe(t.Context(), r.candidates()); !r.Serving() {
 		t.Error("a holder that was upgraded is not found")
 	}
@@ -151,20 +151,20 @@ func TestSwitchComesWhenTheCopyIsCloseBehind(t *testing.T) {
 	r := newRig(t)
 	write := func() (arrive func()) {
 		at := clock.Row{Origin: 1, Time: r.cfg.Fabric.Seen().At(1) + 1<<40} // far above the watermark
-		r.answered = clock.VectorOf(at)
-		return func() { r.mark = r.cfg.Fabric.Seen() }
+		r.replyVector = clock.VectorOf(at)
+		return func() { r.catchUpTarget = r.cfg.Fabric.Seen() }
 	}
 	arrive := write()
 	r.Installed()
 	if r.Local() {
 		t.Fatal("it switched with nothing of the replies")
 	}
-	r.clock.now += switchLag
+	r.clock.now += maxSwitchLag
 	arrive()
 	if r.Local() {
 		t.Fatal("it switched while the copy was a second behind")
 	}
-	r.clock.now += switchLag / 2
+	r.clock.now += maxSwitchLag / 2
 	if r.Local() {
 		t.Fatal("it switched before the entries arrived")
 	}
@@ -174,7 +174,7 @@ func TestSwitchComesWhenTheCopyIsCloseBehind(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if r.AwaitAnswered(ended) == nil {
+	if r.AwaitForwardedReplies(ended) == nil {
 		t.Error("a local request does not wait for the rest")
 	}
 }
@@ -208,11 +208,11 @@ func TestHolderDeclines(t *testing.T) {
 		if err == nil {
 			_, err = h.Answer(ended, c.from, body)
 		}
-		if (err == nil) != (c.says == "") || err != nil && (!unserved(err) || !strings.Contains(reason(err), c.says)) {
+		if (err == nil) != (c.says == "") || err != nil && (!isNotExecuted(err) || !strings.Contains(failureReason(err), c.says)) {
 			t.Errorf("%+v from %s: %v, want %q", c.call, c.from, err, c.says)
 		}
 	}
-	if _, err := h.Answer(ended, "tok", []byte("noise")); !unserved(err) {
+	if _, err := h.Answer(ended, "tok", []byte("noise")); !isNotExecuted(err) {
 		t.Errorf("a malformed call: %v", err)
 	}
 }
@@ -221,11 +221,11 @@ func TestHolderDeclines(t *testing.T) {
 func TestNothingNewIsForwardedAfterTheSwitch(t *testing.T) {
 	t.Parallel()
 	r, a := newRig(t), Affinity{Key: "k"}
-	if !r.Remote(t.Context(), a) {
+	if !r.MustForward(t.Context(), a) {
 		t.Fatal("the request runs here before the copy")
 	}
 	r.Installed()
-	if r.Remote(t.Context(), a) {
+	if r.MustForward(t.Context(), a) {
 		t.Fatal("the repeat is forwarded after the copy")
 	}
 	if asked, err := r.send(a, false); asked != "" || !errors.Is(err, ErrLocal) {
@@ -247,7 +247,7 @@ func TestRepeatsThatReachNoHolderDoNotProlongAKey(t *testing.T) {
 		t.Fatalf("a repeat within the key's life: %v", err)
 	}
 	r.clock.now += 2 * time.Minute
-	if r.Remote(t.Context(), a) {
+	if r.MustForward(t.Context(), a) {
 		t.Error("the key is still bound to a holder that has forgotten it")
 	}
 }
@@ -267,7 +267,7 @@ func TestKeyOfASlowWriteLastsFromItsReply(t *testing.T) {
 		}
 		r.Installed()
 		r.clock.now += keyTTL - time.Minute
-		if r.Local(); !r.Remote(t.Context(), a) {
+		if r.Local(); !r.MustForward(t.Context(), a) {
 			t.Errorf("after %v: the repeat runs here, while the holder remembers the key", failure)
 		}
 	}

@@ -15,10 +15,10 @@ const (
 	codeUnknown  = "unknown-method" // sent by earlier versions
 )
 
-// holderWait is how long a holder (a location that has the fabric) waits for
+// holderCatchUpTimeout is how long a holder (a location that has the fabric) waits for
 // entries that the caller has seen, before it lets the caller try another
 // holder.
-const holderWait = 2 * time.Second
+const holderCatchUpTimeout = 2 * time.Second
 
 // Holder answers forwarded requests at a location that has the fabric.
 type Holder struct {
@@ -38,7 +38,7 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 	if local == nil {
 		return nil, decline("it has no complete copy")
 	}
-	waitCtx, cancel := context.WithTimeout(ctx, holderWait)
+	waitCtx, cancel := context.WithTimeout(ctx, holderCatchUpTimeout)
 	defer cancel()
 	if system.Await(waitCtx, c.System) != nil || local.Await(waitCtx, c.Seen) != nil {
 		return nil, decline("it lacks entries that %s has seen", from)

@@ -24,10 +24,10 @@ type Request struct {
 	Body           []byte
 	ReadOnly       bool // it changes nothing, so a second holder may run it again
 
-	Region string // in which it must run; empty if the receiver chooses
+	Region string // the region in which it must run; empty if the receiver chooses
 	// The receiver sets these from what the mesh has authenticated.
 	From     string // the sending location
-	Outsider bool   // that location is no member of the region
+	Outsider bool   // that location is not a member of the region
 }
 
 // Reply is the answer of the holder, the member with a complete copy that ran the request.
@@ -42,7 +42,7 @@ type Reply struct {
 // call is what a holder receives.
 type call struct {
 	Fabric  string       // the fabric's id
-	Request *Request     // nil only asks whether the holder would serve
+	Request *Request     // nil for a probe of whether the holder would serve
 	Seen    clock.Vector // the holder must have applied the fabric up to this vector
 	System  clock.Vector // likewise for the system fabric, so that the holder knows of changes to users and rights
 }

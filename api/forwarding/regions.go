@@ -17,8 +17,8 @@ const (
 	locateMethod  = "locate"  // returns the name of the member that answers
 )
 
-// nearestLife is how long requests with new idempotency keys go to the same member before the directory chooses again.
-const nearestLife = 30 * time.Second
+// nearestTTL is how long requests with new idempotency keys go to the same member before the directory chooses again.
+const nearestTTL = 30 * time.Second
 
 // Regions sends requests to the members of regions. It is safe for concurrent use.
 type Regions struct {
@@ -35,7 +35,7 @@ type Regions struct {
 
 type nearestMember struct {
 	location string
-	until    time.Duration
+	expires  time.Duration
 }
 
 type keyBinding struct {
@@ -69,7 +69,7 @@ func (r *Regions) Serve(serve func(context.Context, *Request) *Reply) {
 // Destination says which member gets a request.
 type Destination struct {
 	regional.Ref
-	Location string // has the request's cursor or transaction; empty for the nearest member
+	Location string // the member that holds the request's cursor or transaction; empty for the nearest member
 	Key      string // the idempotency key with its owner, if repeats must reach the same member
 }
 
@@ -105,7 +105,7 @@ func (r *Regions) sendKeyed(ctx context.Context, to Destination, body []byte) (r
 		if reply, err = r.directory.CallAt(ctx, r.bind(hash, location), to.Ref, requestMethod, body); err == nil {
 			break
 		}
-		if e := errcode.From(err); !r.fail(to.Ref, hash, e.Code == errcode.RegionUnreachable && !e.InDoubt) {
+		if e := errcode.From(err); !r.recordFailure(to.Ref, hash, e.Code == errcode.RegionUnreachable && !e.InDoubt) {
 			break
 		}
 	}
@@ -117,7 +117,7 @@ func (r *Regions) locate(ctx context.Context, ref regional.Ref) (string, error) 
 	r.mu.Lock()
 	known, ok := r.nearest[ref]
 	r.mu.Unlock()
-	if ok && now < known.until {
+	if ok && now < known.expires {
 		return known.location, nil
 	}
 	name, err := r.directory.Call(ctx, ref, locateMethod, nil)
@@ -126,17 +126,17 @@ func (r *Regions) locate(ctx context.Context, ref regional.Ref) (string, error) 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.nearest[ref] = nearestMember{string(name), now + nearestLife}
+	r.nearest[ref] = nearestMember{string(name), now + nearestTTL}
 	return string(name), nil
 }
 
-// bind returns the member of a key. It remembers at least the last maxPins keys of the last keyTTL.
+// bind returns the member that a key is bound to, and binds a new key to wanted. It remembers at least the last maxPins keys of the last keyTTL.
 func (r *Regions) bind(hash uint64, wanted string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now := r.clock.Monotonic(); r.keys == nil || len(r.keys) >= maxPins || now-r.rotatedAt > keyTTL {
 		r.keys, r.olderKeys, r.rotatedAt = map[uint64]keyBinding{}, r.keys, now
-		maps.DeleteFunc(r.nearest, func(_ regional.Ref, m nearestMember) bool { return m.until < now })
+		maps.DeleteFunc(r.nearest, func(_ regional.Ref, m nearestMember) bool { return m.expires < now })
 	}
 	for _, keys := range [...]map[uint64]keyBinding{r.keys, r.olderKeys} {
 		if bound, ok := keys[hash]; ok {
@@ -148,8 +148,8 @@ func (r *Regions) bind(hash uint64, wanted string) string {
 	return wanted
 }
 
-// fail records a failed call. It frees the key, and reports true, if no request with that key can have run.
-func (r *Regions) fail(ref regional.Ref, hash uint64, unsent bool) bool {
+// recordFailure records a failed call. It frees the key, and reports true, if no request with that key can have run.
+func (r *Regions) recordFailure(ref regional.Ref, hash uint64, unsent bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.nearest, ref)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	listLife     = time.Second // how long the list of holders is cached, and a failed holder is skipped
-	probeTimeout = 5 * time.Second
+	holderListTTL = time.Second // how long the list of holders is cached, and a failed holder is skipped
+	probeTimeout  = 5 * time.Second
 )
 
 // Errors of Forward. Any other error means that no holder (a location that has
@@ -32,7 +32,7 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 	span, r := startSpan(ctx, r)
 	defer func() { endSpan(span, err) }()
 	f.mu.Lock()
-	bound, pinned := f.pinned(a)
+	bound, pinned := f.pinnedHolder(a)
 	f.mu.Unlock()
 	holders := []mesh.Peer{bound}
 	if !pinned {
@@ -48,15 +48,15 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 		switch {
 		case err == nil:
 			f.renewKey(a, holder)
-			f.record(holder, a, reply)
+			f.recordReply(holder, a, reply)
 			return reply, nil
-		case !r.ReadOnly && !unserved(err):
+		case !r.ReadOnly && !isNotExecuted(err):
 			f.renewKey(a, holder)
 			return nil, fmt.Errorf("the request was forwarded to %s, and %w", holder.Name, ErrInDoubt)
 		case pinned || !f.unbindKey(a):
-			return nil, fmt.Errorf("the cursor, transaction or idempotency key of the request is at %s, and %s", holder.Name, reason(err))
+			return nil, fmt.Errorf("the cursor, transaction or idempotency key of the request is at %s, and %s", holder.Name, failureReason(err))
 		}
-		failure = fmt.Errorf("%s was asked instead, but %s", holder.Name, reason(err))
+		failure = fmt.Errorf("%s was asked instead, but %s", holder.Name, failureReason(err))
 		if ctx.Err() != nil {
 			return nil, failure
 		}
@@ -66,18 +66,18 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 	if !f.isInstalled() {
 		return nil, failure
 	}
-	f.local = true
+	f.switched = true
 	return nil, ErrLocal
 }
 
-// unserved reports whether the holder has certainly not run the request.
-func unserved(err error) bool {
+// isNotExecuted reports whether the holder has certainly not run the request.
+func isNotExecuted(err error) bool {
 	var refused *mesh.CallError
 	return errors.Is(err, mesh.ErrUnsent) || errors.As(err, &refused) && (refused.Code == codeDeclined || refused.Code == codeUnknown)
 }
 
-// reason explains to a client why a holder has not served it. It omits the addresses of the mesh.
-func reason(err error) string {
+// failureReason explains to a client why a holder has not served it. It omits the addresses of the mesh.
+func failureReason(err error) string {
 	var refused *mesh.CallError
 	switch {
 	case errors.As(err, &refused) && refused.Code == codeDeclined:
@@ -95,7 +95,7 @@ func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request
 		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)})
 	}
 	f.mu.Lock()
-	c.Seen = f.answered
+	c.Seen = f.replyVector
 	f.mu.Unlock()
 	var reply Reply
 	body, err := encode(&c)
@@ -111,11 +111,11 @@ func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {
-		f.current = holder
+		f.lastHolder = holder
 		return &reply, nil
 	}
-	if f.current == holder {
-		f.current = mesh.Peer{}
+	if f.lastHolder == holder {
+		f.lastHolder = mesh.Peer{}
 	}
 	if refused := (*mesh.CallError)(nil); !errors.As(err, &refused) || refused.Code != codeDeclined {
 		f.holders = slices.DeleteFunc(f.holders, func(p mesh.Peer) bool { return p == holder })
@@ -123,22 +123,22 @@ func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request
 	return nil, err
 }
 
-// candidates lists the holders in the order in which they are tried. The one that answered last comes first, because it has everything that
-// was answered.
+// candidates lists the holders in the order in which they are tried. The one that answered last comes first, because it has all
+// the data that earlier replies showed.
 func (f *Forwarder) candidates() []mesh.Peer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now := f.cfg.Clock.Monotonic(); now-f.listedAt >= listLife {
+	if now := f.cfg.Clock.Monotonic(); now-f.listedAt >= holderListTTL {
 		f.mu.Unlock() // Holders may call Local
 		holders := f.cfg.Holders()
 		f.mu.Lock()
 		f.holders, f.listedAt = holders, now
 	}
 	out := slices.Clone(f.holders)
-	if i := slices.Index(out, f.current); i >= 0 {
-		return slices.Insert(slices.Delete(out, i, i+1), 0, f.current)
+	if i := slices.Index(out, f.lastHolder); i >= 0 {
+		return slices.Insert(slices.Delete(out, i, i+1), 0, f.lastHolder)
 	}
-	f.current = mesh.Peer{}
+	f.lastHolder = mesh.Peer{}
 	return out
 }
 
@@ -148,7 +148,7 @@ func (f *Forwarder) Serving() bool {
 		return true
 	}
 	f.mu.Lock()
-	installed, early := f.isInstalled(), f.cfg.Clock.Monotonic() < f.began+grace
+	installed, early := f.isInstalled(), f.cfg.Clock.Monotonic() < f.began+copyGracePeriod
 	f.mu.Unlock()
 	if installed || early {
 		return installed
@@ -156,11 +156,11 @@ func (f *Forwarder) Serving() bool {
 	holders := f.candidates()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.current == (mesh.Peer{}) && !f.probing && len(holders) > 0 {
+	if f.lastHolder == (mesh.Peer{}) && !f.probing && len(holders) > 0 {
 		f.probing = true
 		f.cfg.Go(func(ctx context.Context) { f.probe(ctx, holders) })
 	}
-	return f.current != mesh.Peer{}
+	return f.lastHolder != mesh.Peer{}
 }
 
 // probe tries the holders until one is ready to serve.

@@ -55,7 +55,7 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 	if err != nil {
 		return nil, err
 	}
-	if idempotent.key != "" {
+	if idempotent.keyHash != "" {
 		_, err := s.RunTx(h.ctx, c, stream.Acks{}, func() (err error) {
 			result, err = idempotent.find(c)
 			return err
@@ -70,16 +70,16 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 		e.Message = redactor.Text(e.Message)
 		e.InDoubt = e.Undecided() // clients must not repeat it without a key
 		err = e
-	} else if keepErr := h.keepResult(idempotent, r.Value); keepErr != nil {
+	} else if keepErr := h.storeResult(idempotent, r.Value); keepErr != nil {
 		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + keepErr.Error()})
 	}
 	s.Compute.Log(c.Tenant, c.FabricName).Record(fn, s.Now(), &r, err)
 	return r.Value, err
 }
 
-// keepResult records that an action has finished, with its result unless that is too large.
-func (h *functionHost) keepResult(idempotent idempotentCall, result []byte) error {
-	if idempotent.key == "" {
+// storeResult records that an action has finished, with its result unless that is too large.
+func (h *functionHost) storeResult(idempotent idempotentCall, result []byte) error {
+	if idempotent.keyHash == "" {
 		return nil
 	}
 	var kept *value.Value
@@ -109,8 +109,8 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte)
 	})
 }
 
-// try runs code in the transaction of a trial.
-func (h *functionHost) try(code *program.Program, event []byte) (quickjs.Result, error) {
+// runTrial runs code in the transaction of a trial: a dry run that commits nothing.
+func (h *functionHost) runTrial(code *program.Program, event []byte) (quickjs.Result, error) {
 	f := Of(h.service)
 	if !h.function.Action {
 		return f.run(h.ctx, h.call, code, event, h)

@@ -39,7 +39,7 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, origin inv
 		if c.Detach != nil { // a closed tab must not stop an action between a payment and its record
 			ctx = c.Detach()
 		}
-		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: origin, repeatKey: idempotent.key}
+		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: origin, repeatKey: idempotent.keyHash}
 		return host.callAction(event, idempotent)
 	}
 	var r quickjs.Result
@@ -49,11 +49,11 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, origin inv
 			r = quickjs.Result{Value: stored}
 			return err
 		}
-		host.invocation, host.repeatKey = origin, idempotent.key
+		host.invocation, host.repeatKey = origin, idempotent.keyHash
 		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
 			return err
 		}
-		return idempotent.keep(c, r.Value, f.service.Now())
+		return idempotent.storeResult(c, r.Value, f.service.Now())
 	})
 	f.service.Compute.Log(c.Tenant, c.FabricName).Record(fn, f.service.Now(), &r, err)
 	if err != nil {
@@ -81,11 +81,11 @@ func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, even
 		return quickjs.Result{}, err
 	}
 	start := c.Work().Now()
-	host.took = 0
+	host.hostTime = 0
 	c.InFunction = true
 	defer func() { c.InFunction = false }()
 	r, err := code.Run(ctx, f.service.Compute.Runner, event, host)
-	c.Work().Exclude(c.Work().Now() - start - host.took - r.Time) // the rest of the time was spent waiting
+	c.Work().Exclude(c.Work().Now() - start - host.hostTime - r.Time) // the rest of the time was spent waiting
 	if host.action != nil {
 		err = host.action.Finish(err)
 	}

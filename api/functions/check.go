@@ -15,8 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Normalize returns the version that a user would get from Deploy. It runs no code, and does not ask whether the roles, the
-// secrets and the stream exist.
+// Normalize returns the version that Deploy would store for a user. It runs no code, and does not check that the roles, secrets and stream exist.
 func (d DeployRequest) Normalize(c *api.Call, user string) (Deployment, error) {
 	if err := d.checkOptions(c); err != nil {
 		return Deployment{}, err
@@ -52,8 +51,8 @@ func (d *DeployRequest) checkOptions(c *api.Call) error {
 	if err := api.CheckName("function", d.Name, false); err != nil {
 		return err
 	}
-	if len(d.Name) > maxFunctionName {
-		return api.Fail(api.BadName, "the name of a function has at most %d bytes, not %d", maxFunctionName, len(d.Name))
+	if len(d.Name) > maxFunctionNameBytes {
+		return api.Fail(api.BadName, "the name of a function has at most %d bytes, not %d", maxFunctionNameBytes, len(d.Name))
 	}
 	if err := checkLanguage(d); err != nil {
 		return err
@@ -130,7 +129,7 @@ func checkSchedule(c *api.Call, d *DeployRequest) error {
 	}
 	d.Stream = d.Name + trigger.ScheduleSuffix
 	if coll, ok := c.Fabric.Collection(d.Stream); ok && (coll.Stream == nil || coll.Local) {
-		return api.Fail(api.BadParameter, "the times of the function go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(d.Stream))
+		return api.Fail(api.BadParameter, "the scheduled runs of the function go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(d.Stream))
 	}
 	return nil
 }

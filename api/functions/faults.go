@@ -20,7 +20,7 @@ func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 			return faults.Owner{}, nil, reply.Translate(err, name)
 		}
 		if _, own := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !own && fn.Stream != "" {
-			if _, err := scope.Locate(c.Fabric, fn.Stream); err != nil {
+			if _, err := scope.IsInParent(c.Fabric, fn.Stream); err != nil {
 				return faults.Owner{}, nil, err
 			}
 		}

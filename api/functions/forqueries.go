@@ -13,11 +13,11 @@ import (
 
 // ForQueries is a user-defined function that only queries can call. AQL clients
 // register such functions.
-type ForQueries = function.ForQueries
+type ForQueries = function.QueryFunction
 
-// maxQueryFunctionName limits the name of a function for queries, including its
+// maxQueryFunctionNameBytes limits the name of a function for queries, including its
 // namespaces.
-const maxQueryFunctionName = 200
+const maxQueryFunctionNameBytes = 200
 
 // Register stores a function for queries. created reports that there was none of this name.
 func (f Verbs) Register(ctx context.Context, c *api.Call, fn *ForQueries) (created bool, err error) {
@@ -25,22 +25,22 @@ func (f Verbs) Register(ctx context.Context, c *api.Call, fn *ForQueries) (creat
 		return false, err
 	}
 	parts := strings.Split(fn.Name, "::")
-	if len(parts) < 2 || len(fn.Name) > maxQueryFunctionName {
-		return false, api.Fail(api.BadName, "%s: a function for queries has a name with a space in front, as in shop::price, of up to %d bytes", errcode.Quote(fn.Name), maxQueryFunctionName)
+	if len(parts) < 2 || len(fn.Name) > maxQueryFunctionNameBytes {
+		return false, api.Fail(api.BadName, "%s: a function for queries has a name with a namespace in front, as in shop::price, of up to %d bytes", errcode.Quote(fn.Name), maxQueryFunctionNameBytes)
 	}
 	for _, part := range parts {
 		if err := api.CheckName("part of the name of a function", part, true); err != nil {
 			return false, err
 		}
 	}
-	if len(fn.Code) == 0 || len(fn.Code) > function.SourceBytes {
-		return false, api.Fail(api.BadParameter, "the code has %d bytes: want 1 to %d", len(fn.Code), function.SourceBytes)
+	if len(fn.Code) == 0 || len(fn.Code) > function.MaxSourceBytes {
+		return false, api.Fail(api.BadParameter, "the code has %d bytes: want 1 to %d", len(fn.Code), function.MaxSourceBytes)
 	}
 	_, p := udf.Program(c.Tenant, c.FabricName, fn)
 	if _, err := p.Run(ctx, f.service.Compute.Runner, nil, loadOnlyHost{}); err != nil {
 		return false, invalidFunction(err, fn.Name)
 	}
-	created, seen, err := function.RegisterForQueries(ctx, c.Fabric, fn)
+	created, seen, err := function.RegisterQueryFunction(ctx, c.Fabric, fn)
 	if err != nil {
 		return false, reply.Translate(err, fn.Name)
 	}
@@ -48,12 +48,12 @@ func (f Verbs) Register(ctx context.Context, c *api.Call, fn *ForQueries) (creat
 	return created, nil
 }
 
-// Unregister removes a function for queries, or with group all of a namespace, and returns their number.
+// Unregister removes a user-defined query function or, if group is set, all those in a namespace. It returns how many it removed.
 func (f Verbs) Unregister(ctx context.Context, c *api.Call, name string, group bool) (int, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return 0, err
 	}
-	n, seen, err := function.DropForQueries(ctx, c.Fabric, name, group)
+	n, seen, err := function.DropQueryFunctions(ctx, c.Fabric, name, group)
 	if err != nil {
 		return 0, reply.Translate(err, name)
 	}
@@ -66,7 +66,7 @@ func (f Verbs) Registered(c *api.Call, namespace string) ([]ForQueries, error) {
 	if c.RequireAdmin() != nil {
 		return nil, nil
 	}
-	list, err := function.ListForQueries(c.Fabric, namespace)
+	list, err := function.ListQueryFunctions(c.Fabric, namespace)
 	if err != nil {
 		return nil, api.AsError(err)
 	}

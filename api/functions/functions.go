@@ -27,7 +27,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// Verbs implements the operations on functions: code in JavaScript that is stored in a fabric, and runs at its locations.
+// Verbs implements the operations on functions: JavaScript, TypeScript or WebAssembly that is stored in a fabric and runs at its locations.
 type Verbs struct{ service *api.Service }
 
 // Of returns the verbs of functions of a location.
@@ -45,7 +45,7 @@ func (f Verbs) Run(ctx context.Context, env compute.Env) {
 // it: those of the roles, or all when Roles is nil.
 type DeployRequest struct {
 	Name, Source string
-	Language     string // of the source: js, ts for TypeScript, or wasm for a module in base64; empty for js
+	Language     string // js (the default), ts for TypeScript, or wasm for a module in base64
 	Roles        []string
 	Stream       string   // the stream that triggers it; empty for none
 	Attempts     int      // attempts per message; 0 for the default
@@ -54,11 +54,11 @@ type DeployRequest struct {
 	Secrets      []string // the secrets that it may read
 	Public       bool     // it answers requests without credentials
 	Strict       bool     // unsupported locale options and unhandled rejections fail the call
-	Action       bool     // it is not one transaction
+	Action       bool     // it can run several transactions, and wait for other services between them
 	RunAsCaller  bool     // it has the rights of its caller
 	Tickets      []string // the roles for which it may issue tickets
 	Limits       function.Limits
-	SourceMap    string // of a bundle
+	SourceMap    string // the source map, if Source is a bundle
 }
 
 // version returns the version that a checked request deploys for a user.
@@ -73,9 +73,9 @@ func (d *DeployRequest) version(user string) Deployment {
 }
 
 const (
-	defaultAttempts     = 5
-	maxFunctionAttempts = 100
-	maxFunctionName     = 45 // keeps the names of its subscription and fault stream within 64 bytes
+	defaultAttempts      = 5
+	maxFunctionAttempts  = 100
+	maxFunctionNameBytes = 45 // keeps the names of its subscription and fault stream within 64 bytes
 )
 
 // Deploy stores a version of a function and uses it from then on. Code that cannot be loaded is refused.
@@ -148,7 +148,7 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 		}
 	}
 	if timers {
-		if err := function.MakeTimers(ctx, c.Fabric); err != nil {
+		if err := function.EnsureTimerCollections(ctx, c.Fabric); err != nil {
 			return api.AsError(err)
 		}
 	}
@@ -230,7 +230,7 @@ func (f Verbs) RollBack(ctx context.Context, c *api.Call, name, version string) 
 	}
 	defer unlock()
 	found, seen, err := function.RollBack(ctx, c.Fabric, name, version, f.service.Now())
-	if errors.Is(err, function.ErrVersion) && version != "" {
+	if errors.Is(err, function.ErrVersionNotFound) && version != "" {
 		return found, reply.VersionNotFound("%s has no version %s", errcode.Quote(name), errcode.Quote(version))
 	}
 	if err != nil {

@@ -25,10 +25,10 @@ type functionHost struct {
 	call     *api.Call
 	function *Deployment
 	requests int           // HTTP requests queued in this transaction
-	conflict error         // the transaction has lost a race, and is run again
-	took     time.Duration // time spent in the methods that the function called
+	conflict error         // set after a write conflict; the transaction then runs again
+	hostTime time.Duration // time spent in the methods that the function called
 	depth    int           // the depth of the messages that it publishes (consumer.Depth); 0 for a call by a client
-	trial    *Trial        // records the writes of a trial; nil for a real call
+	trial    *Trial        // records the writes of a trial (dry run); nil for a real call
 
 	action         *action.Call // answers the host calls of an action; nil in a transaction
 	repeatKey      string       // equal for repeats of a call; empty if they cannot be recognized
@@ -40,21 +40,21 @@ type functionHost struct {
 func (h *functionHost) Alive() {}
 
 const (
-	maxAnswerBytes  = 8 << 20 // of the result of one method
-	maxFunctionRows = 100_000 // of one query
+	maxAnswerBytes  = 8 << 20 // limits the result of one method
+	maxFunctionRows = 100_000 // limits the result of one query
 )
 
-// Ask implements quickjs.Host.
+// Ask implements quickjs.Host. It runs one host call, and returns the result as JSON or an encoded quickjs.Failure.
 func (h *functionHost) Ask(method string, arguments []byte) []byte {
 	start := h.call.Work().Now()
-	defer func() { h.took += h.call.Work().Now() - start }()
+	defer func() { h.hostTime += h.call.Work().Now() - start }()
 	if h.action != nil {
 		return h.action.Ask(method, arguments)
 	}
 	list, err := value.Parse(arguments, value.Limits{Bytes: len(arguments)})
 	if err == nil {
 		var answer []byte
-		if answer, err = h.do(method, list.Items()); err == nil && h.trial != nil {
+		if answer, err = h.dispatch(method, list.Items()); err == nil && h.trial != nil {
 			err = h.recordWrite(method, arguments)
 		} else if err == nil {
 			h.service.Compute.Log(h.call.Tenant, h.call.FabricName).CountHostCall(h.function, method, list.Items())
@@ -73,7 +73,8 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num, MovedTo: e.MovedTo}).Answer()
 }
 
-func (h *functionHost) do(method string, args []value.Value) ([]byte, error) {
+// dispatch validates the arguments of a host call and runs its method.
+func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, error) {
 	if method == binding.ID {
 		return value.AppendQuoted(nil, h.id()), nil
 	}
@@ -86,7 +87,7 @@ func (h *functionHost) do(method string, args []value.Value) ([]byte, error) {
 	}
 	for i, p := range m.Params {
 		if k := args[i].Kind(); p.Kind != value.KindNull && k != p.Kind {
-			return nil, api.Fail(api.BadParameter, "%s: %s is %s, want %s", m.Call(), p.Name, k, p.Kind)
+			return nil, api.Fail(api.BadParameter, "%s: %s is %s, want %s", m.QualifiedName(), p.Name, k, p.Kind)
 		}
 	}
 	if err := h.checkScope(method, args); err != nil {
@@ -124,7 +125,7 @@ func (h *functionHost) keyValue(method string, args []value.Value) ([]byte, erro
 	switch method {
 	case "get":
 		c := h.call
-		if global, _ := scope.Locate(c.Fabric, collection); global { // checkScope has reported the error
+		if global, _ := scope.IsInParent(c.Fabric, collection); global { // checkScope has reported the error
 			c = h.service.Scopes.Parent(c)
 		}
 		doc, err := h.service.KVGet(h.ctx, c, collection, key)
@@ -186,7 +187,7 @@ func (h *functionHost) write(o api.Operation) ([]byte, error) {
 		e.Index = -1
 		return nil, e
 	}
-	h.noteSubject(results[0].Key)
+	h.recordSubject(results[0].Key)
 	return value.AppendJSON(nil, value.Object(value.Member{Name: "_id", Value: value.String(results[0].Collection + "/" + results[0].Key)},
 		value.Member{Name: "_key", Value: value.String(results[0].Key)})), nil
 }
@@ -214,7 +215,7 @@ func (h *functionHost) publish(stream string, content, options value.Value) erro
 		}
 	}
 	m.Properties = consumer.WithDepth(m.Properties, h.depth)
-	if global, _ := scope.Locate(h.call.Fabric, stream); global { // checkScope has reported the error
+	if global, _ := scope.IsInParent(h.call.Fabric, stream); global { // checkScope has reported the error
 		return h.export(stream, m)
 	}
 	_, err := api.StreamsOf(h.service).Publish(h.ctx, h.call, stream, []api.StreamMessage{m})

@@ -15,7 +15,7 @@ import (
 
 // idempotentCall identifies the stored result of a call with an idempotency key. The transaction of the call writes that result, so a repeat
 // after a lost reply has no effect. Both fields are hashes, and empty for a call without an idempotency key.
-type idempotentCall struct{ key, event string }
+type idempotentCall struct{ keyHash, eventHash string }
 
 // maxReplyBytes limits a stored result.
 const maxReplyBytes = 256 << 10
@@ -34,15 +34,15 @@ func idempotentCallOf(c *api.Call, fn *Deployment, event []byte) idempotentCall 
 		bearer := c.Identity.Bearer()
 		key, call = strconv.Quote(c.Identity.Name())+strings.TrimPrefix(key, bearer), bearer+" "+call
 	}
-	return idempotentCall{key: hash(key), event: hash(call)}
+	return idempotentCall{keyHash: hash(key), eventHash: hash(call)}
 }
 
 // find returns the result of the first call, or nil if this is the first.
 func (r idempotentCall) find(c *api.Call) ([]byte, error) {
-	if r.key == "" {
+	if r.keyHash == "" {
 		return nil, nil
 	}
-	doc, found, err := c.Tx().View().Get(function.Replies, r.key)
+	doc, found, err := c.Tx().View().Get(function.Replies, r.keyHash)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (r idempotentCall) find(c *api.Call) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if eventHash, _ := content.Get("event"); eventHash.Str() != r.event {
+	if eventHash, _ := content.Get("event"); eventHash.Str() != r.eventHash {
 		return nil, api.Fail(api.IdempotencyReused, "the first call with this key was of another function or action, or had another event or other params, or its caller had other roles or attributes")
 	}
 	result, kept := content.Get("result")
@@ -60,9 +60,9 @@ func (r idempotentCall) find(c *api.Call) ([]byte, error) {
 	return value.AppendJSON([]byte{}, result), nil
 }
 
-// keep adds the result to the transaction.
-func (r idempotentCall) keep(c *api.Call, result []byte, nowMs int64) error {
-	if r.key == "" {
+// storeResult stores the result in the transaction. It fails if the result exceeds maxReplyBytes.
+func (r idempotentCall) storeResult(c *api.Call, result []byte, nowMs int64) error {
+	if r.keyHash == "" {
 		return nil
 	}
 	if len(result) > maxReplyBytes {
@@ -77,14 +77,14 @@ func (r idempotentCall) keep(c *api.Call, result []byte, nowMs int64) error {
 
 // store records the call in the transaction. result is nil when it is too large to keep.
 func (r idempotentCall) store(c *api.Call, result *value.Value, nowMs int64) error {
-	if r.key == "" {
+	if r.keyHash == "" {
 		return nil
 	}
-	doc := value.Object(value.Member{Name: "event", Value: value.String(r.event)}, value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})
+	doc := value.Object(value.Member{Name: "event", Value: value.String(r.eventHash)}, value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})
 	if result != nil {
 		doc = doc.With("result", *result)
 	}
-	_, err := c.Tx().Write(fabric.NewWrite(fabric.Insert, function.Replies, r.key, doc))
+	_, err := c.Tx().Write(fabric.NewWrite(fabric.Insert, function.Replies, r.keyHash, doc))
 	if fabric.CodeOf(err) == fabric.KeyExists { // the earlier result has expired, and is about to be removed
 		return api.Fail(api.WriteConflict, "the call with this idempotency key has just expired")
 	}

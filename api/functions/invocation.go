@@ -26,7 +26,7 @@ func invocationBy(c *api.Call) invocation {
 	return invocation{trigger: trigger.Description("call"), caller: &caller, revokedCaller: new(bool)}
 }
 
-// property returns the value of trigger or caller.
+// property returns the JSON of the property "trigger" or "caller", as the function's code sees it.
 func (h *functionHost) property(name string) ([]byte, error) {
 	if name == binding.Trigger {
 		return value.AppendJSON(nil, h.trigger), nil

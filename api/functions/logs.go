@@ -15,7 +15,7 @@ import (
 // LogLine is a line of the log of a function, or the error that ended a call.
 type LogLine = trigger.LogLine
 
-// Counts count the calls of a function since the location has started.
+// Counts holds the call counters of a function since the location started.
 type Counts = trigger.Counts
 
 // Logs returns the last lines that a function has logged at this location, with line numbers above after.
@@ -58,7 +58,7 @@ func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog b
 	out.BlockedReason = f.service.Exports.Blocked(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
 	out.FaultMessages = api.CountFaults(c, fn.Name+trigger.FaultsSuffix)
 	out.Connections = f.service.Compute.Log(c.Tenant, c.FabricName).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
-	if fn.Stream == "" || !backlog || !scope.Reads(c.Fabric, fn.Stream) {
+	if fn.Stream == "" || !backlog || !scope.RunsConsumers(c.Fabric, fn.Stream) {
 		return out, nil
 	}
 	info, err := api.StreamsOf(f.service).Subscription(ctx, c, fn.Stream, trigger.Subscription(fn.Name, fn.Since))

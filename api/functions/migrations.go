@@ -25,7 +25,7 @@ type Migrations struct {
 	Call    *api.Call
 }
 
-// Lock takes the lock of the fabric; see applylock.Acquire.
+// Lock takes the fabric's apply lock; see applylock.Acquire.
 func (m Migrations) Lock(ctx context.Context, token string) (lock *applylock.Lock, held context.Context, err error) {
 	s, c := m.Service, m.Call
 	if err := c.RequireAdmin(); err != nil {
@@ -85,14 +85,14 @@ func (m Migrations) load(ctx context.Context, one *migration.Migration) (program
 // migrationDatabase implements migration.Database.
 type migrationDatabase struct {
 	Migrations
-	program program.Program // of a migration in JavaScript or TypeScript
+	program program.Program // set for a migration in JavaScript or TypeScript
 }
 
 func (d *migrationDatabase) runner(lock *applylock.Lock) *migration.Runner {
 	return &migration.Runner{Fabric: d.Call.Fabric, DB: d, Lock: lock, Clock: d.Service.Compute.Clock}
 }
 
-// Transact has all rights in the fabric, like a function without roles, so that no row rule hides documents from a migration.
+// Transact runs do with all rights in the fabric, like a function without roles, so that no row rule hides documents from a migration.
 func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) error) error {
 	var tx migrationTx
 	_, err := Of(d.Service).transact(ctx, d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
@@ -111,17 +111,17 @@ func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) 
 	return e
 }
 
-// maxMigrationLogLines is how many lines of its log the error of a batch shows.
+// maxMigrationLogLines limits the log lines that are appended to the error of a failed batch.
 const maxMigrationLogLines = 10
 
 // Synchronize implements migration.Database.
 func (m Migrations) Synchronize(ctx context.Context) error {
-	silent, err := m.Service.Synchronize(ctx, m.Call)
-	if silent == "" {
+	unreachable, err := m.Service.Synchronize(ctx, m.Call)
+	if unreachable == "" {
 		return err
 	}
 	e := api.Fail(api.HomeUnreachable, "")
-	e.Message = "migrations and seed data need the documents of all locations, but there is no answer from " + silent
+	e.Message = "migrations and seed data need the documents of all locations, but there is no answer from " + unreachable
 	return e.WithHelp("Apply again when every location is reachable. Evict a location that is gone for good.")
 }
 
@@ -131,7 +131,7 @@ type migrationTx struct {
 	code       *program.Program
 	written    int64
 	logs       []quickjs.Line
-	wrongScope error // the code has asked for a placed collection
+	wrongScope error // set if the code tried to use a placed collection
 }
 
 func (t *migrationTx) Storage() *fabric.Tx { return t.call.Tx() }
@@ -168,7 +168,7 @@ func (t *migrationTx) Call(cursor string) (string, error) {
 
 // Ask remembers an attempt to use a placed collection (one stored in regions), so that a migration cannot skip its rows and count as done.
 func (t *migrationTx) Ask(method string, arguments []byte) []byte {
-	answer := t.answer(method, arguments)
+	answer := t.handleHostCall(method, arguments)
 	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed { // see quickjs.Failure.Answer
 		var failure quickjs.Failure
 		if json.Unmarshal(text, &failure) == nil && api.Code(failure.Code) == api.WrongScope {
@@ -178,8 +178,8 @@ func (t *migrationTx) Ask(method string, arguments []byte) []byte {
 	return answer
 }
 
-// answer counts writes, and refuses the methods that need a deployed function.
-func (t *migrationTx) answer(method string, arguments []byte) []byte {
+// handleHostCall counts writes, and refuses the methods that need a deployed function.
+func (t *migrationTx) handleHostCall(method string, arguments []byte) []byte {
 	var err error
 	switch method {
 	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel":

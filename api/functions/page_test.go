@@ -68,12 +68,12 @@ a stream ` + "`payments`" + `, and a secret ` + "`shop-key`" + ` of 12 character
 		{"result of a call with an `Idempotency-Key`", bytesText(maxReplyBytes)}, {"what one method returns", bytesText(maxAnswerBytes)}, {"calls of methods", limits.HostCalls},
 		{"requests to other servers of a transaction", fmt.Sprint(maxRequests, ", with ", bytesText(requests.MaxBodyBytes), " each")}, {"rows of a query", maxFunctionRows},
 		{"calls at once at a location, for all fabrics of a tenant", fmt.Sprint(sandbox.MaxCallsPerOwner, "; more wait")},
-		{"log of a call", fmt.Sprint(quickjs.LogLines, " lines, ", bytesText(quickjs.LogBytes))}, {"code", fmt.Sprint(bytesText(function.SourceBytes), "; of a bundle ", bytesText(function.BundleBytes), "; of a module in WebAssembly ", bytesText(program.MaxModuleBytes))},
+		{"log of a call", fmt.Sprint(quickjs.MaxLogLines, " lines, ", bytesText(quickjs.MaxLogBytes))}, {"code", fmt.Sprint(bytesText(function.MaxSourceBytes), "; of a bundle ", bytesText(function.MaxBundleBytes), "; of a module in WebAssembly ", bytesText(program.MaxModuleBytes))},
 		{"[actions](../guides/actions.md) at once on a machine, for all fabrics of a tenant", fmt.Sprint(action.MaxCalls, ", with ", bytesText(action.MaxBytes), " together; more get 503")},
 		{"`fetch` of an action", fmt.Sprint(action.MaxFetches, " requests; ", action.MaxConnections, " are sent at once, and more wait")},
 		{"one `fetch`", fmt.Sprint(action.FetchTimeout, "; a body of ", bytesText(requests.MaxBodyBytes), " in the request and ", bytesText(action.MaxResponseBytes), " in the response")},
 		{"value of a timer", bytesText(maxTimerBytes)},
-		{"functions of a fabric", function.MaxFunctions}, {"versions of a function that are kept", function.Versions},
+		{"functions of a fabric", function.MaxFunctions}, {"versions of a function that are kept", function.MaxVersions},
 		{"secrets of a fabric", fmt.Sprint(function.MaxSecrets, ", with ", function.MinSecretBytes, " bytes to ", bytesText(maxSecretBytes), " each")},
 	} {
 		fmt.Fprintf(&b, "| %v | %v |\n", l[0], l[1])

@@ -20,7 +20,7 @@ func runFunctionTx(ctx context.Context, s *api.Service, c *api.Call, acks stream
 	for {
 		var codeErr error
 		revise, err = s.RunTx(ctx, c, acks, func() error {
-			refusals.CheckIn(c.Tx())
+			refusals.EnableChecks(c.Tx())
 			codeErr = do()
 			return codeErr
 		})

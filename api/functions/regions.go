@@ -23,8 +23,8 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 		key = args[1].Str()
 	case "insert", "upsert":
 	case "publish":
-		named, _ := args[2].Get("key")
-		writes, key = false, named.Str() // a global stream gets the message through the outbox
+		messageKey, _ := args[2].Get("key")
+		writes, key = false, messageKey.Str() // a global stream gets the message through the outbox
 	case "tickets.issue", "tickets.revoke":
 		if f.Scope.Region != "" {
 			return api.Fail(api.WrongScope, "tickets are global, so a function cannot issue or revoke them in region %s", f.Scope.Region)
@@ -40,18 +40,18 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	if err := h.call.CheckVisible(name); err != nil {
 		return err
 	}
-	global, err := scope.Locate(f, name)
+	global, err := scope.IsInParent(f, name)
 	if global && writes {
 		return api.Fail(api.WrongScope, "%s is global, and the function runs in region %s: publish to a global stream, whose function writes it", errcode.Quote(name), f.Scope.Region)
 	}
-	h.noteSubject(key)
+	h.recordSubject(key)
 	return err
 }
 
-// noteSubject files the call's later requests, timers and exports under the data subject of a key, unless the call already has a subject.
-func (h *functionHost) noteSubject(key string) {
-	if here := h.call.Fabric.Scope.Region; here != "" && h.subject == "" {
-		h.subject = scope.Subject(here, key)
+// recordSubject files the call's later requests, timers and exports under the data subject of a key, unless the call already has a subject.
+func (h *functionHost) recordSubject(key string) {
+	if regionName := h.call.Fabric.Scope.Region; regionName != "" && h.subject == "" {
+		h.subject = scope.Subject(regionName, key)
 	}
 }
 
@@ -61,12 +61,12 @@ func (h *functionHost) export(stream string, m api.StreamMessage) error {
 	if h.trigger.IsNull() {
 		return api.Fail(api.WrongScope, "%s is global, and a transaction writes one scope", errcode.Quote(stream))
 	}
-	inParent, here := s.Scopes.Parent(c), c.Fabric.Scope.Region
+	inParent, regionName := s.Scopes.Parent(c), c.Fabric.Scope.Region
 	if err := api.StreamsOf(s).CheckMessage(inParent, stream, m); err != nil {
 		return err
 	}
 	if coll, ok := inParent.Fabric.Collection(stream); ok && coll.Local {
-		return api.Fail(api.WrongScope, "%s is a local stream, which region %s cannot reach", errcode.Quote(stream), here)
+		return api.Fail(api.WrongScope, "%s is a local stream, which region %s cannot reach", errcode.Quote(stream), regionName)
 	}
 	row := export.Row{Target: stream, Value: string(m.Payload), Subject: h.subject, Key: m.Key, EventTime: m.EventTime, Due: m.Due}
 	if err := row.Check(s.Exports.Region(c.Tenant, c.FabricName), stream); err != nil {

@@ -39,7 +39,7 @@ func checkHosts(c *api.Call, d *DeployRequest) error {
 
 // request publishes a request, to be sent when the transaction is committed.
 func (h *functionHost) request(address string, options value.Value) error {
-	r, err := h.readRequest(address, options)
+	r, err := h.parseRequest(address, options)
 	if err != nil || h.trial != nil {
 		return err
 	}
@@ -51,8 +51,8 @@ func (h *functionHost) request(address string, options value.Value) error {
 	return api.StreamsOf(h.service).PublishUnchecked(h.call, h.function.Name+trigger.RequestsSuffix, m)
 }
 
-// readRequest parses a request, and refuses one that the function may not send.
-func (h *functionHost) readRequest(address string, options value.Value) (requests.Request, error) {
+// parseRequest parses a request, and refuses one that the function may not send.
+func (h *functionHost) parseRequest(address string, options value.Value) (requests.Request, error) {
 	r, err := requests.Read(address, options)
 	if err != nil {
 		return r, api.Fail(api.BadParameter, "db.request: %v", err)

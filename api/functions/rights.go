@@ -26,7 +26,7 @@ func (d *DeployRequest) checkRights() error {
 	return nil
 }
 
-// checkCaller keeps a function with its caller's rights from running without one, as for a timer that an earlier version has set.
+// checkCaller refuses to run a RunAsCaller function without a caller, for example for a timer that an earlier version set.
 func (h *functionHost) checkCaller() error {
 	if h.function.RunAsCaller && h.caller == nil {
 		return api.Fail(api.Forbidden, "the function %s runs with the rights of its caller, and this event has none", errcode.Quote(h.function.Name))
@@ -34,7 +34,7 @@ func (h *functionHost) checkCaller() error {
 	return nil
 }
 
-// ticket implements the methods of tickets.
+// ticket implements tickets.issue and tickets.revoke.
 func (h *functionHost) ticket(method string, args []value.Value) ([]byte, error) {
 	if len(h.function.Tickets) == 0 {
 		return nil, api.Fail(api.Forbidden, "the function may not issue or revoke tickets: deploy it with their roles in `tickets`")

@@ -26,15 +26,15 @@ var scriptModule string
 
 // Script is a transaction in JavaScript, as the drivers of AQL databases send it. It runs with the rights of its caller.
 type Script struct {
-	Action string      // an expression: a function of Params
+	Action string      // a JavaScript function expression, which is called with Params
 	Params value.Value // any JSON
 }
 
 // RunScript runs a transaction in JavaScript, and returns the result of its function as JSON. A retry with the same idempotency key
 // gets the result of the first run.
 func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, error) {
-	if len(s.Action) == 0 || len(s.Action) > function.SourceBytes {
-		return nil, api.Fail(api.BadParameter, "the action has %d bytes: want 1 to %d", len(s.Action), function.SourceBytes)
+	if len(s.Action) == 0 || len(s.Action) > function.MaxSourceBytes {
+		return nil, api.Fail(api.BadParameter, "the action has %d bytes: want 1 to %d", len(s.Action), function.MaxSourceBytes)
 	}
 	sum := sha256.Sum256([]byte(c.Identity.Name() + " " + s.Action)) // the hash includes the user, so that users share no variables
 	fn := Deployment{Name: "action", Version: hex.EncodeToString(sum[:])}
@@ -42,13 +42,13 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	p := program.New(c.Tenant, c.FabricName, &fn, func(context.Context) (function.Code, error) { return code, nil })
 	params := value.AppendJSON(nil, s.Params)
 	idempotent := idempotentCallOf(c, &Deployment{Name: "action:" + fn.Version}, params) // no function has such a name
-	if idempotent.key != "" {
+	if idempotent.keyHash != "" {
 		if err := reserved.Ensure(ctx, c.Fabric, reserved.FunctionReplies); err != nil {
 			return nil, api.AsError(err)
 		}
 	}
 	var r quickjs.Result
-	var wanted string // the region in which the script has to run instead
+	var targetRegion string // the region in which the script has to run instead
 	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
 		stored, err := idempotent.find(c)
 		if err != nil || stored != nil {
@@ -56,7 +56,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 			return err
 		}
 		r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
-		if wanted = c.WantedRegion(); wanted != "" { // even if the script has caught the error
+		if targetRegion = c.RequiredRegion(); targetRegion != "" { // even if the script has caught the error
 			return api.Fail(api.WrongScope, "")
 		}
 		if err != nil {
@@ -65,11 +65,11 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 		if len(r.Value) > maxReplyBytes {
 			return idempotent.store(c, nil, f.service.Now())
 		}
-		return idempotent.keep(c, r.Value, f.service.Now())
+		return idempotent.storeResult(c, r.Value, f.service.Now())
 	})
-	if wanted != "" {
-		e := api.Fail(api.WrongScope, "the script uses rows of region %s", wanted)
-		e.Region = wanted
+	if targetRegion != "" {
+		e := api.Fail(api.WrongScope, "the script uses rows of region %s", targetRegion)
+		e.Region = targetRegion
 		return nil, e
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 
 const (
 	maxTimerDelay = 10 * 365 * 24 * time.Hour
-	maxTimerBytes = 64 << 10 // of a value
+	maxTimerBytes = 64 << 10 // limits the value that a timer carries
 )
 
 var timersPattern = regexp.MustCompile(`\btimers\b`)
@@ -26,11 +26,11 @@ func usesTimers(d *DeployRequest) bool {
 	return timersPattern.MatchString(d.Source) || d.Language == function.WebAssembly && strings.Contains(d.Source, "timers")
 }
 
-// timer implements the methods of timers.
+// timer implements timers.after, timers.at and timers.cancel.
 func (h *functionHost) timer(method string, args []value.Value) ([]byte, error) {
 	tx := h.call.Tx()
 	if method == "cancel" {
-		_, err := tx.Write(function.DropTimer(function.TimersOf(h.function.Name, h.function.Created), args[0].Str()))
+		_, err := tx.Write(function.DropTimer(function.TimerPrefix(h.function.Name, h.function.Created), args[0].Str()))
 		if e := errcode.Ignore(err, api.DocumentNotFound); e != nil && api.AsError(e).Code != api.CollectionNotFound {
 			return nil, api.AsError(e)
 		}

@@ -18,9 +18,9 @@ import (
 type Trial struct {
 	Result  []byte       // JSON; nil when the function failed, or was only loaded
 	Failure string       // why it failed, with the place in the code; empty when it did not
-	Logs    []LogLine    // with level and text
-	Writes  []TriedWrite // in their order
-	Omitted int          // writes beyond trialBytes, which are not in Writes
+	Logs    []LogLine    // only Level and Text are set
+	Writes  []TriedWrite // in call order
+	Omitted int          // writes beyond maxTrialBytes, which are not in Writes
 	Took    time.Duration
 	bytes   int // the estimated size of all writes, omitted ones included
 }
@@ -32,8 +32,8 @@ type TriedWrite struct {
 	Arguments []byte // a JSON array
 }
 
-// trialBytes bounds what a trial keeps of the arguments of writes.
-const trialBytes = 1 << 20
+// maxTrialBytes limits the total size of the write arguments that a trial records.
+const maxTrialBytes = 1 << 20
 
 // recordWrite adds a call of a method to the trial, unless the method only reads.
 func (h *functionHost) recordWrite(method string, arguments []byte) error {
@@ -41,7 +41,7 @@ func (h *functionHost) recordWrite(method string, arguments []byte) error {
 	if binding.IsProperty(method) || m != nil && m.Reads {
 		return nil
 	}
-	if t.bytes += len(arguments) + 64; t.bytes > trialBytes {
+	if t.bytes += len(arguments) + 64; t.bytes > maxTrialBytes {
 		t.Omitted++
 		return nil
 	}
@@ -72,14 +72,14 @@ func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []by
 	}
 	var t Trial
 	var refusals fabric.Refusals
-	origin, succeeded := invocationBy(c), false
+	invoked, succeeded := invocationBy(c), false
 	for repeat := true; repeat; {
 		repeat = false
 		_, err = f.transact(ctx, c, &fn, stream.Acks{}, func(host *functionHost) error {
-			t, host.trial, host.invocation = Trial{}, &t, origin
+			t, host.trial, host.invocation = Trial{}, &t, invoked
 			tx := c.Tx()
-			refusals.CheckIn(tx)
-			r, err := host.try(&code, event)
+			refusals.EnableChecks(tx)
+			r, err := host.runTrial(&code, event)
 			t.Result, t.Took = r.Value, r.Time
 			for _, line := range r.Logs {
 				t.Logs = append(t.Logs, LogLine{Level: line.Level, Text: line.Text})

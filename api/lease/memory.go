@@ -9,11 +9,11 @@ type Memory struct {
 	bytes map[string]int64
 }
 
-// Take adds bytes to a tenant's count, or returns false if that would exceed Limit. It always succeeds if must is set or the count is 0.
-func (m *Memory) Take(tenant string, bytes int64, must bool) bool {
+// Take adds bytes to a tenant's count, or returns false if that would exceed Limit. It always succeeds if force is set or the count is 0.
+func (m *Memory) Take(tenant string, bytes int64, force bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if have := m.bytes[tenant]; have > 0 && have+bytes > m.Limit && !must {
+	if have := m.bytes[tenant]; have > 0 && have+bytes > m.Limit && !force {
 		return false
 	}
 	if m.bytes == nil {

@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	maxIdleBytes = 64 << 20 // of the entries that nobody watches
-	entryBytes   = 4 << 10  // an allowance for an entry and its rights, without the values
+	maxIdleBytes = 64 << 20 // limits the total size of the entries that are not in use
+	entryBytes   = 4 << 10  // the estimated size of an entry and its rights, without the values
 )
 
-// Cache holds the memberships of callers for all fabrics of a location. The zero value is ready for concurrent use.
+// Cache holds the memberships of callers (looked-up attributes, such as their teams) for all fabrics of a location. The zero
+// value is ready for concurrent use.
 type Cache struct {
 	mu        sync.Mutex
-	idle      list.List // entries without users, the most recently used first
+	idle      list.List // unreferenced entries, the most recently used first
 	idleBytes int
 }
 
@@ -28,17 +29,17 @@ type Cache struct {
 type table struct {
 	cache    *Cache
 	entries  map[string]*entry
-	fields   map[string]map[string]*field // by collection and field
-	observed atomic.Uint64                // the Order of the last changelog record that observe has applied; 0 if unknown
+	fields   map[string]map[string]*fieldIndex // by collection and field
+	observed atomic.Uint64                     // the Order of the last changelog record that observe has applied; 0 if unknown
 }
 
-// field finds the entries that a document concerns, by the first term of their memberships.
-type field struct {
+// fieldIndex indexes entries by the first term of their memberships, to find those that a changed document affects.
+type fieldIndex struct {
 	term    policy.Term
 	entries map[string]map[*entry]struct{} // by the encoded value
 }
 
-// entry is the memberships of the callers with equal roles and attributes.
+// entry caches the memberships of all callers that have the same roles and attributes.
 type entry struct {
 	table       *table
 	key         string
@@ -46,12 +47,12 @@ type entry struct {
 	valid       context.Context // ends when the entry leaves the table
 	cancel      context.CancelFunc
 
-	load sync.Once // sets result, while the entry has a user
+	load sync.Once // sets result; runs only while refs is above 0
 	result
 
 	// Guarded by Cache.mu.
-	users int // calls of acquire that are not released yet
-	idle  *list.Element
+	refs int // calls of acquire that are not released yet
+	idle *list.Element
 }
 
 func encode(v value.Value) string { return string(value.AppendKey(nil, v)) }
@@ -66,8 +67,8 @@ func (t *table) acquire(key string, memberships []policy.Membership) *entry {
 		e.valid, e.cancel = context.WithCancel(context.Background())
 		t.add(e)
 	}
-	e.users++
-	t.cache.unlist(e)
+	e.refs++
+	t.cache.removeIdle(e)
 	return e
 }
 
@@ -75,7 +76,7 @@ func (t *table) release(e *entry) {
 	c := t.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.users--; e.users > 0 || t.entries[e.key] != e {
+	if e.refs--; e.refs > 0 || t.entries[e.key] != e {
 		return
 	}
 	e.idle = c.idle.PushFront(e)
@@ -85,7 +86,7 @@ func (t *table) release(e *entry) {
 	}
 }
 
-func (c *Cache) unlist(e *entry) {
+func (c *Cache) removeIdle(e *entry) {
 	if e.idle != nil {
 		c.idle.Remove(e.idle)
 		e.idle, c.idleBytes = nil, c.idleBytes-entryBytes-e.bytes
@@ -97,11 +98,11 @@ func (t *table) add(e *entry) {
 	for _, m := range e.memberships {
 		term := m.Where[0]
 		if t.fields[m.Collection] == nil {
-			t.fields[m.Collection] = map[string]*field{}
+			t.fields[m.Collection] = map[string]*fieldIndex{}
 		}
 		f := t.fields[m.Collection][term.Field]
 		if f == nil {
-			f = &field{term: term, entries: map[string]map[*entry]struct{}{}}
+			f = &fieldIndex{term: term, entries: map[string]map[*entry]struct{}{}}
 			t.fields[m.Collection][term.Field] = f
 		}
 		key := encode(term.Value)
@@ -118,7 +119,7 @@ func (t *table) remove(e *entry) {
 		return
 	}
 	delete(t.entries, e.key)
-	t.cache.unlist(e)
+	t.cache.removeIdle(e)
 	e.cancel()
 	for _, m := range e.memberships {
 		fields, key := t.fields[m.Collection], encode(m.Where[0].Value)
@@ -161,7 +162,7 @@ func (t *table) observe(r *changelog.Record) {
 	}
 	for i := range r.Transactions {
 		for j := range r.Transactions[i].Changes {
-			t.apply(&r.Transactions[i].Changes[j])
+			t.invalidateAffected(&r.Transactions[i].Changes[j])
 		}
 	}
 	if len(r.Transactions) > 0 {
@@ -169,8 +170,8 @@ func (t *table) observe(r *changelog.Record) {
 	}
 }
 
-// apply removes the entries that a change may concern.
-func (t *table) apply(ch *changelog.Change) {
+// invalidateAffected removes the entries that a change may affect.
+func (t *table) invalidateAffected(ch *changelog.Change) {
 	if ch.Collection < schema.FirstNumber {
 		t.clear()
 		return

@@ -20,31 +20,31 @@ const (
 	maxBytes = 16 << 20
 )
 
-// itemBytes is an allowance for a value in its array and in the hash table of a condition.
+// itemBytes is the estimated overhead of a value in its array and in the hash table of a condition.
 const itemBytes = 96
 
 // Collection has the properties that decide whether a collection can hold memberships.
 type Collection struct {
 	Indexes []fabric.IndexSpec
-	// Unsuitable is for streams and time series, and for regional and local collections and materialized queries, whose changes do not reach other
-	// locations in order with the data.
+	// Unsuitable is set for collections that cannot hold memberships: streams and time series, and also regional and local
+	// collections and materialized queries, whose changes do not reach other locations in order with the data.
 	Unsuitable bool
 }
 
 // Describe returns the description of an existing collection. It includes indexes that are still being built.
 func Describe(c *fabric.Collection) Collection {
-	out := Collection{Unsuitable: unsuitable(c)}
+	out := Collection{Unsuitable: isUnsuitable(c)}
 	for i := range c.Indexes {
 		out.Indexes = append(out.Indexes, c.Indexes[i].IndexSpec)
 	}
 	return out
 }
 
-func unsuitable(c *fabric.Collection) bool {
+func isUnsuitable(c *fabric.Collection) bool {
 	return !c.HoldsDocuments() || c.Local || c.Derived || c.Placement != nil
 }
 
-// Check says why a membership cannot be looked up in the collection.
+// Check returns an error if a membership cannot be looked up in the collection.
 func (c Collection) Check(m *policy.Membership) error {
 	if c.Unsuitable {
 		return fmt.Errorf("%q is placed, local, a stream, a time series or a materialized query; keep memberships in a replicated collection", m.Collection)
@@ -86,7 +86,7 @@ func prefixOf(m *policy.Membership, x *fabric.IndexSpec) (prefix []value.Value) 
 	return prefix
 }
 
-// result is the memberships of a caller in one state of the fabric.
+// result holds the memberships of a caller as of one view of the fabric.
 type result struct {
 	resolved *policy.Resolved
 	schema   *schema.Schema
@@ -101,7 +101,7 @@ func load(v *fabric.View, rights *policy.Rights) result {
 	values := map[string]value.Value{}
 	for _, m := range rights.Memberships() {
 		c, exists := v.Collection(m.Collection)
-		if !exists || unsuitable(c) {
+		if !exists || isUnsuitable(c) {
 			continue
 		}
 		l := lookup{view: v, collection: c, membership: &m, expires: out.expires}
@@ -130,7 +130,7 @@ type lookup struct {
 	expires          int64
 }
 
-// run returns false if no index is ready for the membership.
+// run collects the values, by key or through the best index. It returns false if the key is not a string or no index is ready.
 func (l *lookup) run() (possible bool, err error) {
 	if t := termOf(l.membership, "_key"); t != nil {
 		if t.Value.Kind() != value.KindString {

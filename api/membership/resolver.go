@@ -21,14 +21,14 @@ import (
 
 // Resolver looks up memberships in one fabric. It is safe for concurrent use.
 type Resolver struct {
-	fabric  *fabric.Fabric
-	table   *table
-	observe sync.Once
+	fabric      *fabric.Fabric
+	table       *table
+	observeOnce sync.Once
 }
 
 // Resolver returns a resolver that uses the cache. Keep it as long as the fabric, which it observes from its first use on.
 func (c *Cache) Resolver(f *fabric.Fabric) *Resolver {
-	return &Resolver{fabric: f, table: &table{cache: c, entries: map[string]*entry{}, fields: map[string]map[string]*field{}}}
+	return &Resolver{fabric: f, table: &table{cache: c, entries: map[string]*entry{}, fields: map[string]map[string]*fieldIndex{}}}
 }
 
 // Bind returns rights with the caller's present memberships. Their Current and Watch follow later changes.
@@ -36,12 +36,12 @@ func (r *Resolver) Bind(rights *policy.Rights) (*policy.Rights, error) {
 	if rights.Memberships() == nil {
 		return rights, nil
 	}
-	r.observe.Do(func() { r.fabric.Observers().Add(r.table.observe) })
+	r.observeOnce.Do(func() { r.fabric.Observers().Add(r.table.observe) })
 	return rights.WithSource(&source{Resolver: r, rights: rights, key: rights.RolesFingerprint()}).Current()
 }
 
-// lags reports whether a view may show a commit that the table has not observed. The store shows a commit just before observers run.
-func (r *Resolver) lags(v *fabric.View) bool {
+// isBehind reports whether a view may show a commit that the table has not observed. The store shows a commit just before observers run.
+func (r *Resolver) isBehind(v *fabric.View) bool {
 	if v.Number() <= r.fabric.Core().DurableNumber() {
 		return false
 	}
@@ -61,20 +61,20 @@ type source struct {
 func (s *source) Current() (*policy.Resolved, error) {
 	v := s.fabric.View()
 	defer func() { _ = v.Close() }() // closing only frees memory
-	if s.lags(v) {
+	if s.isBehind(v) {
 		fresh := load(v, s.rights)
 		return fresh.resolved, fresh.err
 	}
-	e := s.loaded()
+	e := s.loadEntry()
 	if ground := v.Ground(); e.schema != ground.Schema || e.expires <= ground.WallMs {
 		s.table.invalidate(e)
-		e = s.loaded()
+		e = s.loadEntry()
 	}
 	return e.resolved, e.err
 }
 
-// loaded returns the caller's entry with its result.
-func (s *source) loaded() *entry {
+// loadEntry returns the caller's cache entry, and loads its result on first use.
+func (s *source) loadEntry() *entry {
 	e := s.table.acquire(s.key, s.rights.Memberships())
 	defer s.table.release(e)
 	e.load.Do(func() {

@@ -36,6 +36,7 @@ func (w *Work) Turn(throttle bool) rows.Turn {
 	return &budgetTurn{w.Tenant, w.Budget, throttle && w.class == Queries}
 }
 
+// budgetTurn is a rows.Turn that charges a Budget in addition to the tenant.
 type budgetTurn struct {
 	*Tenant
 	budget   Budget

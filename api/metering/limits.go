@@ -14,13 +14,13 @@ type Limits struct {
 	Streams            int64 // long-lived requests, such as feeds and WebSockets, that are open at once
 	EgressPerDay       int64 // bytes of answers
 	Fabrics            int64 // besides _system
-	Collections        int64 // of a fabric
+	Collections        int64 // per fabric
 }
 
 // Limit describes one field of Limits. Configuration, plans and errors use its Name.
 type Limit struct {
 	Name, Unit string
-	Of         func(*Limits) *int64
+	Of         func(*Limits) *int64 // returns a pointer to the field
 }
 
 // All returns all limits in display order.
@@ -52,7 +52,7 @@ func (e *LimitError) Error() string {
 // periodStart is the value of a counter at the start of a period of Unix time.
 type periodStart struct {
 	begin, end time.Duration
-	counted    int64
+	baseline   int64
 }
 
 // period tracks a rate limit. Minutes and days are those of UTC. Its start is replaced atomically, so that no request sees a new period with
@@ -66,7 +66,7 @@ func (p *period) used(unix, length time.Duration, counter int64) (used int64, re
 		begin := unix - unix%length
 		next := &periodStart{begin, begin + length, counter}
 		if m == nil {
-			next.counted = 0 // the counter was created in this period
+			next.baseline = 0 // the counter was created in this period
 		}
 		if p.start.CompareAndSwap(m, next) {
 			m = next
@@ -74,13 +74,13 @@ func (p *period) used(unix, length time.Duration, counter int64) (used int64, re
 			m = p.start.Load()
 		}
 	}
-	return max(counter-m.counted, 0), m.end - unix
+	return max(counter-m.baseline, 0), m.end - unix
 }
 
 // add adjusts the usage of the current period by n without changing the counter, for example by usage from before a restart.
 func (p *period) add(n int64) {
 	for m := p.start.Load(); m != nil; m = p.start.Load() {
-		if p.start.CompareAndSwap(m, &periodStart{m.begin, m.end, m.counted - n}) {
+		if p.start.CompareAndSwap(m, &periodStart{m.begin, m.end, m.baseline - n}) {
 			return
 		}
 	}
@@ -96,20 +96,20 @@ type Spent struct {
 	StoredBytes, Requests, ProcessorMs, Streams, Egress int64
 }
 
-// Spent returns the tenant's current use of each limit.
+// Spent returns the tenant's current use of each limit. It also starts a new minute or day if the previous one has ended.
 func (t *Tenant) Spent() (s Spent) {
 	unix := t.meter.unix()
-	s.StoredBytes, s.Streams = t.stored.Load(), t.openStreams()
+	s.StoredBytes, s.Streams = t.storedBytes.Load(), t.openStreams()
 	s.Requests, _ = t.periods.requests.used(unix, time.Minute, int64(t.totalRequests()))
 	s.ProcessorMs, _ = t.periods.processor.used(unix, time.Minute, t.processorTime.Load())
 	s.ProcessorMs /= int64(time.Millisecond)
-	s.Egress, _ = t.periods.egress.used(unix, day, int64(t.out.Load()))
+	s.Egress, _ = t.periods.egress.used(unix, day, int64(t.bytesOut.Load()))
 	return s
 }
 
-// SentBefore adds the bytes that were sent to the tenant today before this
+// RestoreEgress adds the bytes that were sent to the tenant today before this
 // location started.
-func (t *Tenant) SentBefore(bytes int64) {
+func (t *Tenant) RestoreEgress(bytes int64) {
 	t.Spent()
 	t.egress.add(bytes)
 }
@@ -134,7 +134,7 @@ func (t *Tenant) checkLimits(class Class, now time.Duration, l *Limits) error {
 		}
 	}
 	if l.EgressPerDay > 0 {
-		if used, remaining := t.periods.egress.used(unix, day, int64(t.out.Load())); used >= l.EgressPerDay {
+		if used, remaining := t.periods.egress.used(unix, day, int64(t.bytesOut.Load())); used >= l.EgressPerDay {
 			return &LimitError{"egress-per-day", used, l.EgressPerDay, "bytes", remaining}
 		}
 	}
@@ -208,14 +208,14 @@ func (w *Work) CheckStorage() error {
 	if l == nil || l.StoredBytes <= 0 {
 		return nil
 	}
-	if stored := w.Tenant.stored.Load(); stored >= l.StoredBytes {
+	if stored := w.Tenant.storedBytes.Load(); stored >= l.StoredBytes {
 		return &LimitError{"stored-bytes", stored, l.StoredBytes, "bytes", 0}
 	}
 	return nil
 }
 
-// growthFactor times its storage limit is what background work may store for a tenant. The margin lets that work finish the writes
-// that were admitted below the limit.
+// growthFactor is the multiple of a tenant's storage limit up to which background work may still write. The margin lets that
+// work finish the writes that were admitted below the limit.
 const growthFactor = 2
 
 // CheckGrowth fails if a tenant is so far beyond its storage limit that background work must not store more.
@@ -226,10 +226,10 @@ func (m *Meter) CheckGrowth(name string) error {
 	}
 	t.background.Add(1) // makes Measure look again: a connected consumer can store delayed messages without any request
 
-	if t.stored.Load() == 0 { // background work starts before plans can be read, and measurements start afterwards
+	if t.storedBytes.Load() == 0 { // background work starts before plans can be read, and measurements start afterwards
 		return nil
 	}
-	if l, stored := t.limits(), t.stored.Load(); l != nil && l.StoredBytes > 0 && stored/growthFactor >= l.StoredBytes {
+	if l, stored := t.limits(), t.storedBytes.Load(); l != nil && l.StoredBytes > 0 && stored/growthFactor >= l.StoredBytes {
 		return &LimitError{"stored-bytes", stored, l.StoredBytes, "bytes", 0}
 	}
 	return nil
@@ -242,11 +242,11 @@ func (m *Meter) Measure(stored func(tenant string) int64) {
 		t.Spent()
 		written := t.requests[Writes].Load() + t.requests[Queries].Load() + t.requests[Calls].Load() + t.background.Load()
 		now := m.Now()
-		if written == t.measured.Load() || now < t.nextMeasurement {
+		if written == t.measuredWrites.Load() || now < t.nextMeasurement {
 			return
 		}
-		t.measured.Store(written)
-		t.stored.Store(stored(t.Name))
+		t.measuredWrites.Store(written)
+		t.storedBytes.Store(stored(t.Name))
 		t.nextMeasurement = now + (m.Now()-now)*measureBackoff - measureInterval
 	})
 }
@@ -265,11 +265,11 @@ func (m *Meter) setEpoch() {
 	}
 }
 
-// SentBefore counts what a tenant was sent today before this location started. It ignores a tenant that the meter does not know.
-func (m *Meter) SentBefore(tenant string, bytes int64) {
+// RestoreEgress counts what a tenant was sent today before this location started. It ignores a tenant that the meter does not know.
+func (m *Meter) RestoreEgress(tenant string, bytes int64) {
 	m.Each(func(t *Tenant) {
 		if t.Name == tenant {
-			t.SentBefore(bytes)
+			t.RestoreEgress(bytes)
 		}
 	})
 }

@@ -77,7 +77,7 @@ func TestDaysAreThoseOfTheClock(t *testing.T) {
 	if err := stream.CheckEgress(); err != nil {
 		t.Error(err)
 	}
-	stream.Tenant.SentBefore(60)
+	stream.Tenant.RestoreEgress(60)
 	var e *LimitError
 	if err := stream.CheckEgress(); !errors.As(err, &e) || e.Error() != "egress-per-day: 100 of 100 bytes are used" || e.RetryAfter != time.Hour {
 		t.Errorf("%v %+v", err, e)

@@ -52,6 +52,7 @@ type Totals struct {
 	Removed, Idle []string
 }
 
+// total is one tenant's usage across all machines of the location.
 type total struct {
 	InPeriod         rates
 	Stored           int64
@@ -61,13 +62,13 @@ type total struct {
 // Follower is the owner's record of one follower. It is safe for concurrent use.
 type Follower struct {
 	meter *Meter
-	// Meter.exchange guards the fields below.
+	// Meter.exchangeMu guards the fields below.
 	sent    map[string]sentTotal
 	streams map[*Tenant]int64 // open at the follower
 	removed map[string]bool   // since the last exchange
 }
 
-// sentTotal has the counters too, because two periods can have the same total.
+// sentTotal is the last total that was sent to a follower. It includes the counters, because two periods can have the same total.
 type sentTotal struct {
 	total
 	counters Counters
@@ -76,16 +77,16 @@ type sentTotal struct {
 // AddFollower starts to include a follower's usage. The caller must close the result.
 func (m *Meter) AddFollower() *Follower {
 	f := &Follower{meter: m, sent: map[string]sentTotal{}, streams: map[*Tenant]int64{}, removed: map[string]bool{}}
-	m.exchange.Lock()
-	defer m.exchange.Unlock()
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
 	m.followers[f] = true
 	return f
 }
 
 // Close releases the follower's streams. Its other usage stays.
 func (f *Follower) Close() {
-	f.meter.exchange.Lock()
-	defer f.meter.exchange.Unlock()
+	f.meter.exchangeMu.Lock()
+	defer f.meter.exchangeMu.Unlock()
 	delete(f.meter.followers, f)
 	for t := range f.streams {
 		f.setStreams(t, 0)
@@ -102,8 +103,8 @@ func (f *Follower) setStreams(t *Tenant, open int64) {
 // Exchange adds a report to the owner's counters. The first result has all active tenants, and later ones only the changes.
 func (f *Follower) Exchange(r Report) Totals {
 	m := f.meter
-	m.exchange.Lock()
-	defer m.exchange.Unlock()
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
 	out := Totals{Unix: m.unix(), Tenants: map[string]total{}}
 	for name := range f.removed {
 		delete(r.Tenants, name)
@@ -120,9 +121,9 @@ func (f *Follower) Exchange(r Report) Totals {
 	}
 	for name, t := range tenants {
 		c := t.Used()
-		now := sentTotal{total{t.inPeriod(m.unix(), &c), c.Stored, c.Streams - f.streams[t]}, c}
-		if before, known := f.sent[name]; !known || now != before {
-			f.sent[name], out.Tenants[name] = now, now.total
+		current := sentTotal{total{t.inPeriod(m.unix(), &c), c.Stored, c.Streams - f.streams[t]}, c}
+		if before, known := f.sent[name]; !known || current != before {
+			f.sent[name], out.Tenants[name] = current, current.total
 		}
 	}
 	for name := range f.sent {
@@ -147,15 +148,15 @@ func (t *Tenant) merge(used *increment, reported, now time.Duration) {
 		t.requests[class].Add(n)
 	}
 	t.processorTime.Add(int64(used.Processor))
-	t.in.Add(used.In)
-	t.out.Add(used.Out)
+	t.bytesIn.Add(used.In)
+	t.bytesOut.Add(used.Out)
 	t.background.Add(used.Background)
 }
 
 // Report returns a follower's usage since the last call. The caller must pass the owner's answer to Apply before the next call.
 func (m *Meter) Report() Report {
-	m.exchange.Lock()
-	defer m.exchange.Unlock()
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
 	r := Report{Unix: m.unix(), Tenants: map[string]increment{}}
 	m.Each(func(t *Tenant) {
 		used, before := increment{Counters: t.Used(), Background: t.background.Load()}, t.reported
@@ -182,14 +183,14 @@ func (m *Meter) Report() Report {
 
 // Apply makes a follower check limits against the location's totals plus what it has not reported yet.
 func (m *Meter) Apply(totals Totals) {
-	m.exchange.Lock()
-	defer m.exchange.Unlock()
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
 	m.epoch.Store(int64(totals.Unix - m.Now()))
 	m.remove(totals.Removed, totals.Idle)
 	tenants := m.addAll(maps.Keys(totals.Tenants))
 	for name, total := range totals.Tenants {
 		t := tenants[name]
-		t.stored.Store(total.Stored)
+		t.storedBytes.Store(total.Stored)
 		t.streamsElsewhere.Store(total.StreamsElsewhere)
 		for i, reported := range t.reported.rates() {
 			begin := totals.Unix - totals.Unix%periodLengths[i]

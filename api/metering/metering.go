@@ -40,8 +40,8 @@ const (
 	Reads
 	Writes
 	Queries
-	Streams // open until the client ends them
-	Classes = iota
+	Streams        // open until the client ends them
+	Classes = iota // the number of classes
 )
 
 // String names a class.
@@ -67,12 +67,12 @@ type Config struct {
 type Meter struct {
 	Config
 	scheduler
-	byName atomic.Pointer[map[string]*Tenant]
-	epoch  atomic.Int64 // Unix time at the zero of Now, in nanoseconds
-	change sync.Mutex   // serialises the replacements of byName
+	byName   atomic.Pointer[map[string]*Tenant]
+	epoch    atomic.Int64 // Unix time at the zero of Now, in nanoseconds
+	byNameMu sync.Mutex   // serialises the replacements of byName
 
-	exchange  sync.Mutex         // keeps tenants from being forgotten during an exchange with another machine; taken before change
-	followers map[*Follower]bool // guarded by exchange
+	exchangeMu sync.Mutex         // keeps tenants from being forgotten during an exchange with another machine; taken before byNameMu
+	followers  map[*Follower]bool // guarded by exchangeMu
 }
 
 // New makes a meter.
@@ -85,25 +85,25 @@ func New(c Config) *Meter {
 
 // Tenant holds the usage of one tenant. Its counters only grow.
 type Tenant struct {
-	Name            string
-	requests        [Classes]atomic.Uint64
-	processorTime   atomic.Int64
-	in, out         atomic.Uint64
-	streams         atomic.Int64
-	inProgress      atomic.Int64  // requests in progress; negative once the tenant is forgotten
-	stored          atomic.Int64  // bytes at the last measurement
-	background      atomic.Uint64 // turns of background work, which may write
-	measured        atomic.Uint64 // writes and background turns at the last measurement
-	nextMeasurement time.Duration // the earliest time of the next measurement; only Measure uses it
-	plan            atomic.Pointer[cachedPlan]
-	before          uint64        // requests at the last Forget
-	seen            time.Duration // when Forget last saw new requests
+	Name              string
+	requests          [Classes]atomic.Uint64
+	processorTime     atomic.Int64
+	bytesIn, bytesOut atomic.Uint64
+	streams           atomic.Int64
+	inProgress        atomic.Int64  // requests in progress; negative once the tenant is forgotten
+	storedBytes       atomic.Int64  // bytes at the last measurement
+	background        atomic.Uint64 // turns of background work, which may write
+	measuredWrites    atomic.Uint64 // writes and background turns at the last measurement
+	nextMeasurement   time.Duration // the earliest time of the next measurement; only Measure uses it
+	plan              atomic.Pointer[cachedPlan]
+	lastRequestCount  uint64        // requests at the last Forget
+	lastActive        time.Duration // when Forget last saw new requests
 	periods
 	tenantState
 	meter *Meter
 
 	streamsElsewhere atomic.Int64 // open at the other machines of the location
-	reported         increment    // on a follower, the counters at the last report; guarded by Meter.exchange
+	reported         increment    // on a follower, the counters at the last report; guarded by Meter.exchangeMu
 }
 
 // forgotten is a value of inProgress that no number of requests brings above zero.
@@ -123,18 +123,18 @@ func (t *Tenant) Used() (u Counters) {
 	for i := range t.requests {
 		u.Requests[i] = t.requests[i].Load()
 	}
-	u.Processor, u.In, u.Out, u.Streams = time.Duration(t.processorTime.Load()), t.in.Load(), t.out.Load(), t.openStreams()
-	u.Stored = t.stored.Load()
+	u.Processor, u.In, u.Out, u.Streams = time.Duration(t.processorTime.Load()), t.bytesIn.Load(), t.bytesOut.Load(), t.openStreams()
+	u.Stored = t.storedBytes.Load()
 	return u
 }
 
 func (t *Tenant) openStreams() int64 { return t.streams.Load() + t.streamsElsewhere.Load() }
 
 // Received counts bytes of a request.
-func (t *Tenant) Received(bytes int) { t.in.Add(uint64(bytes)) }
+func (t *Tenant) Received(bytes int) { t.bytesIn.Add(uint64(bytes)) }
 
 // Sent counts bytes of a reply.
-func (t *Tenant) Sent(bytes int) { t.out.Add(uint64(bytes)) }
+func (t *Tenant) Sent(bytes int) { t.bytesOut.Add(uint64(bytes)) }
 
 // Each calls f for every tenant that is known.
 func (m *Meter) Each(f func(*Tenant)) {
@@ -160,8 +160,8 @@ func (m *Meter) add(name string) *Tenant { return m.addAll(slices.Values([]strin
 
 // addAll adds the tenants that are missing, with one copy of the map, and returns all tenants.
 func (m *Meter) addAll(names iter.Seq[string]) map[string]*Tenant {
-	m.change.Lock()
-	defer m.change.Unlock()
+	m.byNameMu.Lock()
+	defer m.byNameMu.Unlock()
 	all, copied := *m.byName.Load(), false
 	for name := range names {
 		if all[name] != nil {
@@ -179,16 +179,16 @@ func (m *Meter) addAll(names iter.Seq[string]) map[string]*Tenant {
 // Forget drops the tenants that have been idle for a time and have nothing open.
 func (m *Meter) Forget(idle time.Duration) {
 	now := m.Now()
-	m.exchange.Lock()
-	defer m.exchange.Unlock()
-	m.change.Lock()
-	defer m.change.Unlock()
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
+	m.byNameMu.Lock()
+	defer m.byNameMu.Unlock()
 	kept := map[string]*Tenant{}
 	for name, t := range *m.byName.Load() {
-		if n := t.totalRequests(); n != t.before {
-			t.before, t.seen = n, now
+		if n := t.totalRequests(); n != t.lastRequestCount {
+			t.lastRequestCount, t.lastActive = n, now
 		}
-		if now-t.seen < idle || t.streamsElsewhere.Load() > 0 || !t.inProgress.CompareAndSwap(0, forgotten) {
+		if now-t.lastActive < idle || t.streamsElsewhere.Load() > 0 || !t.inProgress.CompareAndSwap(0, forgotten) {
 			kept[name] = t
 		}
 	}
@@ -197,8 +197,8 @@ func (m *Meter) Forget(idle time.Duration) {
 
 // Drop forgets a removed tenant, so that a new one with its name starts at zero. Open requests of the old one continue.
 func (m *Meter) Drop(name string) {
-	m.exchange.Lock()
-	defer m.exchange.Unlock()
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
 	for f := range m.followers {
 		f.removed[name] = true
 		delete(f.streams, (*m.byName.Load())[name])
@@ -211,8 +211,8 @@ func (m *Meter) remove(removed, idle []string) {
 	if len(removed)+len(idle) == 0 {
 		return
 	}
-	m.change.Lock()
-	defer m.change.Unlock()
+	m.byNameMu.Lock()
+	defer m.byNameMu.Unlock()
 	kept := maps.Clone(*m.byName.Load())
 	for _, name := range removed {
 		delete(kept, name)

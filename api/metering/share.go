@@ -10,13 +10,13 @@ import (
 
 // These values tune the sharing of the processor. They are estimates that `selvedge bench tenants` confirmed.
 const (
-	inactiveAfter  = 2 * time.Second        // a tenant without requests for this long is inactive
-	timeSlice      = 500 * time.Microsecond // a request yields its turn after this much work
-	maxCredit      = 5 * time.Millisecond   // the largest head start of a tenant that has used little
-	pollAfter      = 2 * time.Millisecond   // after this much work without a break, a core idles so that the network is polled
-	pollPause      = 50 * time.Microsecond  // the length of that pause
-	stallTimeout   = 50 * time.Millisecond  // if no turn changes hands for this long, the held ones count as stalled
-	extraTurnsLife = time.Second            // how long extra turns replace the stalled ones
+	inactiveAfter      = 2 * time.Second        // a tenant without requests for this long is inactive
+	timeSlice          = 500 * time.Microsecond // a request yields its turn after this much work
+	maxCredit          = 5 * time.Millisecond   // the largest head start of a tenant that has used little
+	pollAfter          = 2 * time.Millisecond   // after this much work without a break, a core idles so that the network is polled
+	pollPause          = 50 * time.Microsecond  // the length of that pause
+	stallTimeout       = 50 * time.Millisecond  // if no turn changes hands for this long, the held ones count as stalled
+	extraTurnsDuration = time.Second            // how long extra turns replace the stalled ones
 )
 
 // scheduler lets as many requests run at once as there are cores, and prefers
@@ -28,12 +28,12 @@ type scheduler struct {
 	queued     atomic.Int64 // requests that wait for one
 	busyTime   atomic.Int64 // work since a core was last idle
 
-	mu         sync.Mutex // guards the fields below and the queues of tenants
-	waiting    []*Tenant  // tenants with queued requests
-	used       int64      // the usage of the tenant that was admitted last
-	changes    int        // counts the turns that have changed hands
-	extraTurns int64      // extra turns that replace stalled ones
-	extraUntil time.Duration
+	mu          sync.Mutex // guards the fields below and the queues of tenants
+	waiting     []*Tenant  // tenants with queued requests
+	virtualTime int64      // the usage of the tenant that was admitted last
+	handoffs    int        // counts the turns that have changed hands
+	extraTurns  int64      // extra turns that replace stalled ones
+	extraUntil  time.Duration
 }
 
 // contention detects whether more than one tenant is active.
@@ -42,6 +42,7 @@ type contention struct {
 	lastSwitch atomic.Int64 // when a request last came from a different tenant than the previous one
 }
 
+// observe records a request of t, and reports whether another tenant was active within inactiveAfter.
 func (s *contention) observe(t *Tenant, now time.Duration) bool {
 	if s.last.Load() == nil {
 		s.last.CompareAndSwap(nil, t)
@@ -56,8 +57,8 @@ func (s *contention) observe(t *Tenant, now time.Duration) bool {
 
 // tenantState is a tenant's state in the scheduler.
 type tenantState struct {
-	used  atomic.Int64    // the processor time that the scheduler compares
-	queue []chan struct{} // guarded by scheduler.mu
+	virtualTime atomic.Int64    // the processor time that the scheduler compares
+	queue       []chan struct{} // guarded by scheduler.mu
 }
 
 // acquire waits for a turn. The caller has one even after an error, so that every caller can release it in the same way.
@@ -66,7 +67,7 @@ func (m *Meter) acquire(ctx context.Context, t *Tenant, now time.Duration) (wait
 	if alone {
 		m.running.Add(1)
 	}
-	if alone || m.queued.Load() == 0 && m.reserve(int64(m.Cores)) {
+	if alone || m.queued.Load() == 0 && m.tryAcquire(int64(m.Cores)) {
 		if m.busyTime.Load() != 0 {
 			m.busyTime.Store(0)
 		}
@@ -75,13 +76,13 @@ func (m *Meter) acquire(ctx context.Context, t *Tenant, now time.Duration) (wait
 	turn := make(chan struct{})
 	m.mu.Lock()
 	if len(t.queue) == 0 {
-		t.used.Store(max(t.used.Load(), m.scheduler.used-int64(maxCredit)))
+		t.virtualTime.Store(max(t.virtualTime.Load(), m.scheduler.virtualTime-int64(maxCredit)))
 		m.waiting = append(m.waiting, t)
 	}
 	t.queue = append(t.queue, turn)
 	m.queued.Add(1)
 	m.dispatch()
-	seen := m.changes
+	seen := m.handoffs
 	m.mu.Unlock()
 	timer := m.Timer(stallTimeout)
 	defer timer.Stop()
@@ -98,19 +99,19 @@ func (m *Meter) acquire(ctx context.Context, t *Tenant, now time.Duration) (wait
 			return true, ctx.Err()
 		case <-timer.C():
 			m.mu.Lock()
-			if seen == m.changes {
-				m.extraTurns, m.extraUntil = m.running.Load(), m.Now()+extraTurnsLife
+			if seen == m.handoffs {
+				m.extraTurns, m.extraUntil = m.running.Load(), m.Now()+extraTurnsDuration
 				m.dispatch()
 			}
-			seen = m.changes
+			seen = m.handoffs
 			m.mu.Unlock()
 			timer.Reset(stallTimeout)
 		}
 	}
 }
 
-// reserve takes a turn if fewer than limit are taken.
-func (m *Meter) reserve(limit int64) bool {
+// tryAcquire takes a turn if fewer than limit are taken.
+func (m *Meter) tryAcquire(limit int64) bool {
 	for n := m.running.Load(); n < limit; n = m.running.Load() {
 		if m.running.CompareAndSwap(n, n+1) {
 			return true
@@ -119,7 +120,7 @@ func (m *Meter) reserve(limit int64) bool {
 	return false
 }
 
-// release releases a turn.
+// release gives up a turn, and hands it to a queued request if there is one.
 func (m *Meter) release() {
 	m.running.Add(-1)
 	if m.queued.Load() > 0 {
@@ -134,20 +135,20 @@ func (m *Meter) dispatch() {
 	if m.extraTurns > 0 && m.Now() > m.extraUntil {
 		m.extraTurns = 0
 	}
-	for len(m.waiting) > 0 && m.reserve(int64(m.Cores)+m.extraTurns) {
+	for len(m.waiting) > 0 && m.tryAcquire(int64(m.Cores)+m.extraTurns) {
 		m.admitNext()
 	}
 }
 
-// admitNext gives a reserved turn to the oldest request of the tenant that has used least.
+// admitNext gives a turn that tryAcquire took to the oldest request of the tenant that has used least.
 func (m *Meter) admitNext() {
 	t := m.waiting[0]
 	for _, other := range m.waiting[1:] {
-		if other.used.Load() < t.used.Load() {
+		if other.virtualTime.Load() < t.virtualTime.Load() {
 			t = other
 		}
 	}
-	m.scheduler.used = t.used.Load()
+	m.scheduler.virtualTime = t.virtualTime.Load()
 	turn := t.queue[0]
 	m.dequeue(t, turn)
 	close(turn)
@@ -169,7 +170,7 @@ func (m *Meter) dequeue(t *Tenant, turn chan struct{}) bool {
 		m.waiting = slices.DeleteFunc(m.waiting, func(other *Tenant) bool { return other == t })
 	}
 	m.queued.Add(-1)
-	m.changes++
+	m.handoffs++
 	return true
 }
 
@@ -201,6 +202,6 @@ func (m *Meter) charge(t *Tenant, work time.Duration) (charged time.Duration) {
 		work = work * time.Duration(m.Cores) / time.Duration(running)
 	}
 	t.processorTime.Add(int64(work))
-	t.used.Add(int64(work))
+	t.virtualTime.Add(int64(work))
 	return work
 }

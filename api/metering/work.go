@@ -7,11 +7,11 @@ import (
 
 // Work meters one request in progress. The zero value belongs to no tenant and meters nothing.
 type Work struct {
-	Tenant *Tenant
-	Budget Budget // is charged too; nil for none
-	class  Class
-	since  time.Duration // the start of the time that is not charged yet
-	turn   bool          // the request holds a turn, the scheduler's permission to run
+	Tenant  *Tenant
+	Budget  Budget // charged in addition to the tenant; may be nil
+	class   Class
+	since   time.Duration // the start of the time that is not charged yet
+	hasTurn bool          // the request holds a turn, the scheduler's permission to run
 }
 
 // Begin counts a request and waits for its turn. It fails with *LimitError if the request would exceed a limit. The caller
@@ -90,15 +90,15 @@ func (m *Meter) End(w *Work) {
 func (w *Work) takeTurn(ctx context.Context) error {
 	m := w.Tenant.meter
 	waited, err := m.acquire(ctx, w.Tenant, w.since)
-	if w.turn = true; waited {
+	if w.hasTurn = true; waited {
 		w.since = m.Now()
 	}
 	return err
 }
 
 func (w *Work) releaseTurn() {
-	if w.turn {
-		w.turn = false
+	if w.hasTurn {
+		w.hasTurn = false
 		w.Tenant.meter.release()
 	}
 }
@@ -131,20 +131,20 @@ func (w *Work) Pause() time.Duration {
 	if w.Tenant == nil {
 		return 0
 	}
-	if w.turn {
+	if w.hasTurn {
 		w.Tenant.meter.release()
 	}
 	return w.Tenant.meter.Now()
 }
 
-// Resume waits for a turn after Pause. Of the time since then, the tenant is charged for at most work.
+// Resume waits for a turn after Pause. The time since paused is not charged, except for the duration work.
 func (w *Work) Resume(ctx context.Context, paused, work time.Duration) {
 	if w.Tenant == nil {
 		return
 	}
 	m := w.Tenant.meter
 	now := m.Now()
-	if w.turn {
+	if w.hasTurn {
 		if waited, _ := m.acquire(ctx, w.Tenant, now); waited { // the caller checks the context
 			now = m.Now()
 		}
@@ -159,7 +159,7 @@ func (w *Work) Wait(ctx context.Context, f func()) {
 	w.Resume(ctx, paused, 0)
 }
 
-// Exclude excludes time from the charge, because the request waited or was charged elsewhere.
+// Exclude leaves a duration uncharged, because the request waited or was charged elsewhere.
 func (w *Work) Exclude(d time.Duration) { w.since += max(d, 0) }
 
 // Pause releases the turn of a request while it waits. The caller must exclude the wait from the charge.
@@ -168,7 +168,7 @@ func (t *Tenant) Pause() { t.meter.release() }
 // Resume waits for a turn after Pause.
 func (t *Tenant) Resume(ctx context.Context) { _, _ = t.meter.acquire(ctx, t, t.meter.Now()) }
 
-// GiveWay is called during long work. It charges the time since the last call and lets other tenants have a turn.
+// GiveWay is a yield point in long work. It charges the time since the last call and lets other tenants have a turn.
 func (w *Work) GiveWay(ctx context.Context) {
 	if w.Tenant != nil {
 		w.since, _ = w.Tenant.giveWay(ctx, w.Budget, w.since)
@@ -181,7 +181,7 @@ func (t *Tenant) GiveWay(ctx context.Context, since time.Duration) time.Duration
 	return next
 }
 
-// giveWay is GiveWay that also charges a budget, and returns its wait.
+// giveWay is like GiveWay, but also charges a budget, and returns the time until that budget allows more work.
 func (t *Tenant) giveWay(ctx context.Context, b Budget, since time.Duration) (next, wait time.Duration) {
 	m := t.meter
 	now := m.Now()

@@ -120,7 +120,7 @@ func (m *Migration) checkCode(load func(*Migration) error) error {
 	return fmt.Errorf("language is %q: want c8ql, js or ts", m.Language)
 }
 
-// isPaged checks a query, and reports whether it runs in batches.
+// isPaged validates a query, and reports whether it runs in batches, using @after and @limit.
 func isPaged(text string) (bool, error) {
 	q, err := parse.Query(text, parse.Limits{})
 	if err != nil {

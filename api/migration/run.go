@@ -56,7 +56,7 @@ const (
 
 // Migrate runs batches until the migration is finished or the budget is spent, but at least one.
 func (r *Runner) Migrate(ctx context.Context, m *Migration, budget time.Duration) (Progress, error) {
-	end := r.Clock.Monotonic() + budget
+	deadline := r.Clock.Monotonic() + budget
 	v := r.Fabric.View()
 	c, err := applylock.CheckpointIn(v, m.Name)
 	if err = cmp.Or(err, v.Close(), r.Lock.Check(ctx)); err == nil && c.Batches == 0 {
@@ -74,7 +74,7 @@ func (r *Runner) Migrate(ctx context.Context, m *Migration, budget time.Duration
 		})
 		switch {
 		case err == nil:
-			if c = next; r.Clock.Monotonic() >= end {
+			if c = next; r.Clock.Monotonic() >= deadline {
 				return progressOf(&c), nil
 			}
 		case limit > 1 && m.canShrink(err):
@@ -112,7 +112,7 @@ const GlobalOnly = "a migration reaches only global data: after the apply, run a
 func batchError(c *applylock.Checkpoint, err error) error {
 	e := errcode.From(err)
 	if isTransient(e) {
-		return within("migration "+c.Name, e)
+		return prefixError("migration "+c.Name, e)
 	}
 	hint := ""
 	switch e.Code {
@@ -126,7 +126,7 @@ func batchError(c *applylock.Checkpoint, err error) error {
 	return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: %s%s", c.Name, c.Batches+1, e.Message, hint)
 }
 
-func within(step string, err error) error {
+func prefixError(step string, err error) error {
 	e := *errcode.From(err)
 	e.Message, e.Index = step+": "+e.Message, -1
 	return &e

@@ -30,15 +30,15 @@ type seedDocument struct {
 
 func (d *seedDocument) id() string { return d.collection + "/" + d.key }
 
-// marker is the key of the record that the document was seeded. It is a hash, because the document's key may have the maximum length.
-func (d *seedDocument) marker() string {
+// markerKey returns the key of the record that marks the document as seeded. It is a hash, because the document's key may have the maximum length.
+func (d *seedDocument) markerKey() string {
 	sum := sha256.Sum256([]byte(d.id()))
 	return "seed:" + hex.EncodeToString(sum[:16])
 }
 
 // PendingSeed counts, by collection, the documents that no apply has seeded yet.
 func PendingSeed(fab *fabric.Fabric, seed map[string][]json.RawMessage) (map[string]int, []Problem, error) {
-	pending, problems, err := unseeded(fab, seed)
+	pending, problems, err := findUnseeded(fab, seed)
 	counts := map[string]int{}
 	for _, d := range pending {
 		counts[d.collection]++
@@ -48,7 +48,7 @@ func PendingSeed(fab *fabric.Fabric, seed map[string][]json.RawMessage) (map[str
 
 var keyPattern = regexp.MustCompile(`^[\w\-:.@()+,=;$!*'%]+$`)
 
-func unseeded(fab *fabric.Fabric, seed map[string][]json.RawMessage) (pending []*seedDocument, problems []Problem, err error) {
+func findUnseeded(fab *fabric.Fabric, seed map[string][]json.RawMessage) (pending []*seedDocument, problems []Problem, err error) {
 	v, limits := fab.View(), fab.Limits()
 	defer func() { _ = v.Close() }()
 	for _, collection := range slices.Sorted(maps.Keys(seed)) {
@@ -85,7 +85,7 @@ func collectionID(fab *fabric.Fabric, name string) string {
 }
 
 func (d *seedDocument) isSeeded(v *fabric.View, collectionID string) (bool, error) {
-	marker, found, err := v.Get(reserved.AppliedData, d.marker())
+	marker, found, err := v.Get(reserved.AppliedData, d.markerKey())
 	if fabric.CodeOf(err) == fabric.CollectionNotFound {
 		return false, nil
 	}
@@ -100,7 +100,7 @@ func (d *seedDocument) isSeeded(v *fabric.View, collectionID string) (bool, erro
 // Seed seeds batches of documents until none is left or the budget is spent, but at least one. It returns their number by collection.
 // A document that exists stays as it is, and counts as seeded.
 func (r *Runner) Seed(ctx context.Context, seed map[string][]json.RawMessage, budget time.Duration) (seeded map[string]int, done bool, err error) {
-	pending, problems, err := unseeded(r.Fabric, seed)
+	pending, problems, err := findUnseeded(r.Fabric, seed)
 	if len(problems) > 0 {
 		err = errcode.Fail(errcode.BadParameter, "%s", problems[0].Message)
 	}
@@ -111,13 +111,13 @@ func (r *Runner) Seed(ctx context.Context, seed map[string][]json.RawMessage, bu
 		return nil, false, err
 	}
 	seeded = map[string]int{}
-	batches, end := seedBatches(r.Fabric, pending), r.Clock.Monotonic()+budget
+	batches, deadline := seedBatches(r.Fabric, pending), r.Clock.Monotonic()+budget
 	for i, batch := range batches {
-		if i > 0 && r.Clock.Monotonic() >= end {
+		if i > 0 && r.Clock.Monotonic() >= deadline {
 			return seeded, false, nil
 		}
 		if err := r.transact(ctx, func(tx Tx) error { return r.seedBatch(tx, batch) }); err != nil {
-			return seeded, false, within("seed data", err)
+			return seeded, false, prefixError("seed data", err)
 		}
 		for _, d := range batch {
 			seeded[d.collection]++
@@ -134,10 +134,10 @@ func (r *Runner) seedBatch(tx Tx, batch []*seedDocument) error {
 		}
 		if err == nil {
 			marker := value.Object(value.Member{Name: "collection", Value: value.String(collectionID(r.Fabric, d.collection))})
-			_, err = tx.Storage().Write(fabric.NewWrite(fabric.Upsert, reserved.AppliedData, d.marker(), marker))
+			_, err = tx.Storage().Write(fabric.NewWrite(fabric.Upsert, reserved.AppliedData, d.markerKey(), marker))
 		}
 		if err != nil {
-			return within(d.id(), err)
+			return prefixError(d.id(), err)
 		}
 	}
 	return r.Lock.Fence(tx.Storage())
@@ -145,15 +145,15 @@ func (r *Runner) seedBatch(tx Tx, batch []*seedDocument) error {
 
 // seedBatches divides documents so that none refers to one in a later batch.
 func seedBatches(fab *fabric.Fabric, pending []*seedDocument) (batches [][]*seedDocument) {
-	left := map[string]*seedDocument{}
+	remaining := map[string]*seedDocument{}
 	for _, d := range pending {
-		left[d.id()] = d
+		remaining[d.id()] = d
 	}
 	var batch []*seedDocument
 	bytes := 0
 	add := func(id string) {
-		if d := left[id]; d != nil {
-			delete(left, id)
+		if d := remaining[id]; d != nil {
+			delete(remaining, id)
 			batch, bytes = append(batch, d), bytes+d.bytes
 		}
 	}
@@ -164,7 +164,7 @@ func seedBatches(fab *fabric.Fabric, pending []*seedDocument) (batches [][]*seed
 				add(id)
 			}
 		}
-		if len(batch) >= batchRows || bytes >= seedBatchBytes || len(left) == 0 && len(batch) > 0 {
+		if len(batch) >= batchRows || bytes >= seedBatchBytes || len(remaining) == 0 && len(batch) > 0 {
 			batches, batch, bytes = append(batches, batch), nil, 0
 		}
 	}

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// addMissingCursors puts converted sessions at the end of the streams that their filters cover and that earlier versions did not read for them.
-// A session would otherwise read each of those from its beginning. The cursors are dormant until a connection shows which the client may read.
+// addMissingCursors gives migrated sessions a cursor at the end of each stream that their filters cover but earlier versions
+// did not read for them. A session would otherwise read such a stream from its beginning. The cursors stay dormant until the
+// client connects and its rights are known.
 func (s *Store) addMissingCursors(sessions map[string]*legacySession) error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.service.Limits().Deadline)
 	defer cancel()

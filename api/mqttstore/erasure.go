@@ -57,25 +57,25 @@ func eraseFromProgress(data []byte, subjects *fabric.SubjectSet) ([]byte, error)
 
 func encodeHead(h head, erased erasedKeys) []byte {
 	if erased != nil {
-		h.Subscriptions = slices.DeleteFunc(slices.Clone(h.Subscriptions), func(s Subscription) bool { return erased.hasFilter(s.Filter) })
+		h.Subscriptions = slices.DeleteFunc(slices.Clone(h.Subscriptions), func(s Subscription) bool { return erased.matchesFilter(s.Filter) })
 	}
 	data, _ := json.Marshal(h) // texts and numbers cannot fail
 	return data
 }
 
-// hasFilter reports whether a filter names an erased subject, alone or after a stream. A shared filter stays, because it identifies a group.
-func (erased erasedKeys) hasFilter(filter string) bool {
+// matchesFilter reports whether a filter names an erased subject, alone or after a stream. A shared filter stays, because it identifies a group.
+func (erased erasedKeys) matchesFilter(filter string) bool {
 	first, rest, _ := strings.Cut(filter, "/")
 	return erased != nil && first != "$share" && (erased(first) || erased(rest))
 }
 
-// keptScans leaves out the scans for erased subjects. A scan that has stopped at such a subject begins again.
-func (erased erasedKeys) keptScans(all []Scan) (kept []Scan) {
+// filterScans leaves out the scans for erased subjects. A scan that has stopped at such a subject begins again.
+func (erased erasedKeys) filterScans(all []Scan) (kept []Scan) {
 	for _, s := range all {
 		if erased != nil && erased(s.After) {
 			s.After = ""
 		}
-		if !erased.hasFilter(s.Filter) {
+		if !erased.matchesFilter(s.Filter) {
 			kept = append(kept, s)
 		}
 	}

@@ -18,10 +18,10 @@ func TestErasersRemoveOnlyTheirSubjects(t *testing.T) {
 		m := delivery.Message{Key: []byte(key), Payload: []byte(who)}
 		h.Subscriptions = append(h.Subscriptions, Subscription{Filter: filter})
 		p.Cursors = append(p.Cursors, Cursor{Starts: map[string]uint64{filter: 1}})
-		p.Flights = append(p.Flights, Flight{Ref: Ref{copy: string(m.Copy())}}, Flight{Ref: Ref{retained: true, key: key}})
+		p.Flights = append(p.Flights, Flight{Ref: Ref{copy: string(m.EncodeCopy())}}, Flight{Ref: Ref{retained: true, key: key}})
 		p.Scans = append(p.Scans, Scan{Filter: filter}, Scan{Filter: "#", After: "eu=3A" + who + ":x"})
 	}
-	subjects := fabric.Erasure{Subjects: []string{region.RecordKey("eu:canary")}}.In("eu")
+	subjects := fabric.Erasure{Subjects: []string{region.RecordKey("eu:canary")}}.SubjectSet("eu")
 	records := map[string][]byte{headPrefix: encodeHead(h, nil), progressPrefix: encodeProgress(&p, nil, nil)}
 	for _, eraser := range Erasers() {
 		before := records[eraser.Prefix]

@@ -20,18 +20,18 @@ import (
 
 const (
 	// A member returns its messages when it leaves, and leases end with the process, so the lease only has to outlast a slow client.
-	groupLease = 12 * time.Hour
-	pullWait   = time.Minute
-	// pullRetry is how often a member asks for an exclusive subscription that another consumer has.
-	pullRetry = time.Second
-	// declareTimeout bounds the wait for other locations when a global group spreads to another stream.
+	groupLease  = 12 * time.Hour
+	pullTimeout = time.Minute
+	// pullRetryInterval is how often a member retries an exclusive subscription that another consumer holds.
+	pullRetryInterval = time.Second
+	// declareTimeout limits the wait for other locations when a global group is extended to another stream.
 	declareTimeout = 5 * time.Second
 )
 
 // ErrNotDeclared means that a global group (one that all locations share) could not be declared in a further stream. The error also wraps the cause.
 var ErrNotDeclared = errors.New("the global group could not be declared")
 
-// GroupRequest asks for the membership in a shared group in one stream.
+// GroupRequest is a request to join a group (an MQTT shared subscription) in one stream.
 type GroupRequest struct {
 	Stream        Stream
 	Group, Filter string
@@ -73,14 +73,14 @@ type Group struct {
 	window int
 	local  *api.StreamConsumer    // nil if the subscription is global
 	pulled []stream.LeasedMessage // of a global subscription, not yet returned by Next
-	freed  chan struct{}          // signalled when held has decreased
+	freed  chan struct{}          // signalled when inFlight has decreased
 
-	mu     sync.Mutex
-	leases map[stream.Holder]int // the number of messages of each pull that are not finished
-	held   int                   // their sum
+	mu       sync.Mutex
+	leases   map[stream.Holder]int // the number of messages of each pull that are not finished
+	inFlight int                   // their sum
 }
 
-// Join makes a client a member of a group. It returns nil if the group does not exist and is not to be created. The Group keeps the call.
+// Join makes a client a member of a group. It returns nil if the group does not exist and r.Create is false. The Group retains c.
 func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, error) {
 	consumers, limits := api.ConsumersOf(s.service), s.service.Limits().Streams
 	name, spec, err := s.findGroup(c, r.Stream.Name, &r)
@@ -91,7 +91,7 @@ func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, 
 		leases: map[stream.Holder]int{}}
 	request := api.ConsumerRequest{Stream: r.Stream.Name, Subscription: name, Window: g.window}
 	if spec == nil {
-		request.Make, request.Change = true, func(p *api.SubscriptionSpec) {
+		request.CreateIfMissing, request.Change = true, func(p *api.SubscriptionSpec) {
 			if p.Type = "shared"; !coversStream(r.Filter, r.Stream.Name) {
 				p.Filter = r.Filter
 			}
@@ -102,7 +102,7 @@ func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, 
 	}
 	global := spec != nil && spec.Scope == api.ScopeGlobal
 	if spec == nil {
-		if global, err = s.spreadGlobal(ctx, c, &r, &request); err != nil {
+		if global, err = s.declareIfGlobal(ctx, c, &r, &request); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrNotDeclared, err)
 		}
 	}
@@ -115,8 +115,9 @@ func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, 
 	return g, nil
 }
 
-// findGroup returns the name of a group's subscription in a stream, and its declaration if it exists. Different groups and filters can have the
-// same groupName, and a member acknowledges the messages that it does not want. So the one that comes second gets a name of its own.
+// findGroup returns the name of a group's subscription in a stream, and its declaration if it exists. Different groups and
+// filters can have the same groupName, but must not share a subscription, because a member acknowledges the messages that its
+// filter rejects. On a collision, the later group gets a name with a hash.
 func (s *Store) findGroup(c *api.Call, streamName string, r *GroupRequest) (string, *api.SubscriptionSpec, error) {
 	consumers, name := api.ConsumersOf(s.service), groupName(streamName, r.Group, r.Filter)
 	spec, err := consumers.MayConsume(c, streamName, name)
@@ -136,9 +137,10 @@ func (s *Store) findGroup(c *api.Call, streamName string, r *GroupRequest) (stri
 	return distinct, nil, nil
 }
 
-// spreadGlobal declares a new subscription as global if GroupRequest.Like asks for that, and reports whether it does. A local subscription is
-// no substitute after a failure: it would stay, and the group would get each message at every location.
-func (s *Store) spreadGlobal(ctx context.Context, c *api.Call, r *GroupRequest, request *api.ConsumerRequest) (bool, error) {
+// declareIfGlobal declares a new subscription as global if the group is global in the stream GroupRequest.Like, and reports
+// whether it is. After a failure the caller must not fall back to a local subscription: it would stay, and the group would get
+// each message at every location.
+func (s *Store) declareIfGlobal(ctx context.Context, c *api.Call, r *GroupRequest, request *api.ConsumerRequest) (bool, error) {
 	if r.Like == r.Stream.Name || r.Stream.local {
 		return false, nil
 	}
@@ -202,21 +204,21 @@ func (g *Group) next(ctx context.Context) (m stream.LeasedMessage, err error) {
 // pull leases as many messages as the window has room for, or waits for room.
 func (g *Group) pull(ctx context.Context) error {
 	g.mu.Lock()
-	room := g.window - g.held
+	room := g.window - g.inFlight
 	g.mu.Unlock()
 	if room == 0 {
 		return g.wait(ctx, groupLease)
 	}
-	got, err := api.ConsumersOf(g.store.service).Pull(ctx, g.call, api.PullRequest{Stream: g.stream.Name, Subscription: g.name, Max: room, Lease: groupLease, Wait: pullWait})
+	got, err := api.ConsumersOf(g.store.service).Pull(ctx, g.call, api.PullRequest{Stream: g.stream.Name, Subscription: g.name, Max: room, Lease: groupLease, Wait: pullTimeout})
 	if err != nil && api.AsError(err).Code == api.SubscriptionInUse {
-		return g.wait(ctx, pullRetry)
+		return g.wait(ctx, pullRetryInterval)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i := range got.Leased {
 		g.leases[got.Leased[i].Receipt.Holder]++
 	}
-	if g.pulled, g.held = got.Leased, g.held+len(got.Leased); err != nil {
+	if g.pulled, g.inFlight = got.Leased, g.inFlight+len(got.Leased); err != nil {
 		return err
 	}
 	return ctx.Err()
@@ -264,7 +266,7 @@ func (m *GroupMessage) finish(failure error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.held--
+	g.inFlight--
 	if g.leases[m.receipt.Holder]--; g.leases[m.receipt.Holder] == 0 {
 		delete(g.leases, m.receipt.Holder)
 	}

@@ -12,9 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// This file shows a session as a subscription of each stream in which it holds messages or has a shared subscription.
+// This file lets the stream API manage MQTT sessions. A session appears as a subscription of each stream in which it has a
+// shared subscription or a hold, which is a record that keeps its undelivered messages from being trimmed.
 
-// maxCountedSessions bounds the time of Count.
+// maxCountedSessions limits the work of Count.
 const maxCountedSessions = 1_000_000
 
 // memberKey returns the key of the record that lists a session in a stream in which it has only shared subscriptions, and so no hold.
@@ -25,7 +26,7 @@ func memberKey(streamName, session string) string {
 // covers reports whether a filter can have topics in a stream.
 func (s *Subscription) covers(streamName string) bool {
 	filter := s.Filter
-	if s.shared() {
+	if s.isShared() {
 		_, filter, _ = strings.Cut(strings.TrimPrefix(filter, sharePrefix), "/")
 	}
 	first, _, _ := strings.Cut(filter, "/")
@@ -34,17 +35,17 @@ func (s *Subscription) covers(streamName string) bool {
 
 const sharePrefix = "$share/"
 
-func (s *Subscription) shared() bool { return strings.HasPrefix(s.Filter, sharePrefix) }
+func (s *Subscription) isShared() bool { return strings.HasPrefix(s.Filter, sharePrefix) }
 
-// reads reports whether a filter that is not shared covers a stream.
-func (h *head) reads(streamName string) bool {
-	return slices.ContainsFunc(h.Subscriptions, func(s Subscription) bool { return !s.shared() && s.covers(streamName) })
+// readsStream reports whether a filter that is not shared covers a stream.
+func (h *head) readsStream(streamName string) bool {
+	return slices.ContainsFunc(h.Subscriptions, func(s Subscription) bool { return !s.isShared() && s.covers(streamName) })
 }
 
-// memberships returns the streams in which the session needs a memberKey.
-func (h *head) memberships() (streams []string) {
+// sharedOnlyStreams returns the streams in which the session needs a memberKey.
+func (h *head) sharedOnlyStreams() (streams []string) {
 	for i := range h.Subscriptions {
-		if s := &h.Subscriptions[i]; s.shared() && !slices.Contains(streams, s.Stream) && !h.reads(s.Stream) {
+		if s := &h.Subscriptions[i]; s.isShared() && !slices.Contains(streams, s.Stream) && !h.readsStream(s.Stream) {
 			streams = append(streams, s.Stream)
 		}
 	}
@@ -56,15 +57,15 @@ func (s *Store) eachSession(in *Stream, visit func(name string) bool) error {
 	v := s.fabric.View()
 	defer closeView(v)
 	first, members := holdScope{stream: in.ID}.key(0, ""), memberKey(in.Name, "")
-	const holdNumbers = 12 // the bytes of the numbering and the number in a fabric.HoldKey
+	const holdNumberBytes = 12 // the bytes of the numbering and the number in a fabric.HoldKey
 	more := true
 	for _, space := range []struct {
-		prefix string
-		nameAt int
-	}{{first[:len(first)-holdNumbers], len(first)}, {members, len(members)}} {
+		prefix     string
+		nameOffset int
+	}{{first[:len(first)-holdNumberBytes], len(first)}, {members, len(members)}} {
 		end := strings.TrimSuffix(space.prefix, "\x00") + "\x01"
 		err := s.fabric.Streams().EachRecordKey(v, space.prefix, end, func(key string) bool {
-			more = visit(key[space.nameAt:])
+			more = visit(key[space.nameOffset:])
 			return more
 		})
 		if err != nil || !more {
@@ -82,14 +83,14 @@ func (s *Store) Count(streamName string) (count int, err error) {
 	return count, err
 }
 
-// List describes up to limit sessions of a stream, or a single one if the parameter "only" names it.
-func (s *Store) List(ctx context.Context, streamName, only string, limit int) (out []api.SubscriptionInfo, err error) {
+// List describes up to limit sessions of a stream, or only sessionName if that is not empty.
+func (s *Store) List(ctx context.Context, streamName, sessionName string, limit int) (out []api.SubscriptionInfo, err error) {
 	in, ok := s.Stream(streamName)
 	if !ok {
 		return nil, nil
 	}
-	names := []string{only}
-	if only == "" {
+	names := []string{sessionName}
+	if sessionName == "" {
 		names = nil
 		if err := s.eachSession(&in, func(name string) bool { names = append(names, name); return len(names) < limit }); err != nil {
 			return nil, err
@@ -105,10 +106,10 @@ func (s *Store) List(ctx context.Context, streamName, only string, limit int) (o
 		if err != nil {
 			return nil, err
 		}
-		if !n.isIn(&in) {
+		if !n.usesStream(&in) {
 			continue
 		}
-		info := api.SubscriptionInfo{Name: name, SubscriptionSpec: api.SubscriptionSpec{Creator: n.head.Owner}, Backlog: n.Progress.unfinished(&in) + n.Parked.tables[in.ID].messages}
+		info := api.SubscriptionInfo{Name: name, SubscriptionSpec: api.SubscriptionSpec{Creator: n.head.Owner}, Backlog: n.Progress.countUndelivered(&in) + n.Parked.tables[in.ID].messages}
 		info.Normalize()
 		if after, found := n.Progress.positionIn(&in); found {
 			positions[len(out)] = after
@@ -128,8 +129,8 @@ func (s *Store) List(ctx context.Context, streamName, only string, limit int) (o
 	return out, nil
 }
 
-// isIn reports whether the session holds messages of a stream, or has a filter that was made for it.
-func (n *Session) isIn(in *Stream) bool {
+// usesStream reports whether the session holds messages of a stream, or has a filter that was made for it.
+func (n *Session) usesStream(in *Stream) bool {
 	for scope := range n.holds {
 		if scope.stream == in.ID {
 			return true
@@ -138,7 +139,7 @@ func (n *Session) isIn(in *Stream) bool {
 	return slices.ContainsFunc(n.head.Subscriptions, func(s Subscription) bool { return s.Stream == in.Name })
 }
 
-// addBacklogs adds the messages after each position to the description with that index.
+// addBacklogs adds the number of messages after positions[i] to out[i].Backlog.
 func addBacklogs(ctx context.Context, in *Stream, out []api.SubscriptionInfo, positions map[int]subscription.ID) error {
 	v, coll, err := in.log.Open()
 	if err != nil {
@@ -167,8 +168,8 @@ func (p *Progress) positionIn(in *Stream) (after subscription.ID, found bool) {
 	return after, i >= 0
 }
 
-// unfinished counts the messages of a stream that the session has passed and its client has not received.
-func (p *Progress) unfinished(in *Stream) (count int64) {
+// countUndelivered counts the messages of a stream that the session has passed and its client has not received.
+func (p *Progress) countUndelivered(in *Stream) (count int64) {
 	for i := range p.Flights {
 		if f := &p.Flights[i]; f.Stream == in.ID && !f.Released && !f.Shared {
 			count++
@@ -197,21 +198,21 @@ func (s *Store) whileDisconnected(ctx context.Context, streamName, name string, 
 		return err
 	}
 	in, ok := s.Stream(streamName)
-	if !ok || !n.isIn(&in) {
+	if !ok || !n.usesStream(&in) {
 		return stream.NoSubscription(streamName, name)
 	}
 	return change(n, &in)
 }
 
-// Remove ends the filters that a session has for a stream, and the session with its last filter. The caller's right is to this stream only, so
-// a filter that belongs to another stream stays. The session holds no messages of this stream until its client returns.
+// Remove deletes a session's filters for a stream, and the session itself if no filter is left. The caller's right covers only
+// this stream, so filters of other streams stay. The session holds no messages of this stream until its client reconnects.
 func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
 		next, p := n.head, &n.Progress
 		next.Subscriptions = slices.DeleteFunc(slices.Clone(next.Subscriptions), func(sub Subscription) bool {
-			covered := s.Covered(sub.Filter) // for a plain first level, the last one has the filter's topics
+			covered := s.Covered(sub.Filter) // unless the first level is a wildcard, the last stream has the filter's topics
 			first, _, _ := strings.Cut(sub.Filter, "/")
-			moved := !sub.shared() && first != "#" && first != "+" && len(covered) > 0 && covered[len(covered)-1].ID == in.ID
+			moved := !sub.isShared() && first != "#" && first != "+" && len(covered) > 0 && covered[len(covered)-1].ID == in.ID
 			return sub.Stream == streamName || moved
 		})
 		var w write
@@ -220,16 +221,16 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 			return s.commit(&w)
 		}
 		for _, c := range slices.Clone(p.Cursors) {
-			if other, _, _ := strings.Cut(c.Stream, idSeparator); !next.reads(other) {
-				p.forget(c.Stream)
+			if other, _, _ := strings.Cut(c.Stream, idSeparator); !next.readsStream(other) {
+				p.dropDeliveries(c.Stream)
 				p.Cursors = slices.DeleteFunc(p.Cursors, func(kept Cursor) bool { return kept.Stream == c.Stream })
 			}
 		}
 		p.Scans = slices.DeleteFunc(p.Scans, func(scan Scan) bool {
 			return !slices.ContainsFunc(next.Subscriptions, func(sub Subscription) bool { return sub.Filter == scan.Filter })
 		})
-		p.forget(in.ID)
-		n.Parked.change(in).drop = true
+		p.dropDeliveries(in.ID)
+		n.Parked.pendingChange(in).drop = true
 		for i := range p.Cursors {
 			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == in.ID
 		}
@@ -237,8 +238,8 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 	})
 }
 
-// forget drops the unfinished deliveries of a stream. One with QoS 2 is released instead, because the client may hold its packet id.
-func (p *Progress) forget(streamID string) {
+// dropDeliveries drops the unfinished deliveries of a stream. One with QoS 2 is released instead, because the client may hold its packet id.
+func (p *Progress) dropDeliveries(streamID string) {
 	p.Deferred = slices.DeleteFunc(p.Deferred, func(d Deferral) bool { return d.Stream == streamID })
 	p.Flights = slices.DeleteFunc(p.Flights, func(f Flight) bool { return f.Stream == streamID && (f.QoS < 2 || !f.Sent) })
 	for i := range p.Flights {
@@ -264,8 +265,8 @@ func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
 			return stream.Translate(err)
 		}
 		p := &n.Progress
-		p.forget(in.ID)
-		n.Parked.change(in).drop = true
+		p.dropDeliveries(in.ID)
+		n.Parked.pendingChange(in).drop = true
 		for i := range p.Cursors {
 			if c := &p.Cursors[i]; c.Stream == in.ID {
 				c.Position, c.Starts = Position{after: target.Position.Upto, numbering: in.numbering, seen: target.Done}, nil

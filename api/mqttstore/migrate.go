@@ -13,26 +13,27 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Earlier versions stored a session as a subscription of each stream that it read, with a legacyFilter as JSON in its declaration.
+// legacyFilter is the JSON in the declaration of a subscription. Earlier versions stored a session as one such subscription in
+// each stream that it read.
 type legacyFilter struct {
 	Filters map[string]byte `json:"filters"` // the QoS by topic filter
 	Shared  map[string]byte `json:"shared"`
 	Expires uint32          `json:"expires"` // 0 for never
-	Left    int64           `json:"left"`    // as head.Left
+	Left    int64           `json:"left"`    // as head.DisconnectedAt
 }
 
-// legacyIDs is the number of packet ids, from 1, that those versions used for QoS 2. They did not store which ones the client held.
-const legacyIDs = 64
+// legacyPacketIDs is the number of packet ids, from 1, that those versions used for QoS 2. They did not store which ones the client held.
+const legacyPacketIDs = 64
 
 // legacySession collects the subscriptions of one session.
 type legacySession struct {
 	head      head
 	progress  Progress
-	positions []fabric.PositionWrite // remove the subscriptions
+	positions []fabric.PositionWrite // the writes that remove the subscriptions
 }
 
-// migrationPositions is about how many subscriptions one transaction removes.
-const migrationPositions = 256
+// migrationBatchSize is about how many subscriptions one transaction removes.
+const migrationBatchSize = 256
 
 // migrate converts the sessions of earlier versions. Each one is converted in one transaction.
 func (s *Store) migrate() error {
@@ -47,7 +48,7 @@ func (s *Store) migrate() error {
 	for _, name := range slices.Sorted(maps.Keys(sessions)) {
 		old := sessions[name]
 		if slices.ContainsFunc(old.head.Subscriptions, func(s Subscription) bool { return s.QoS == 2 }) {
-			for id := range uint16(legacyIDs) {
+			for id := range uint16(legacyPacketIDs) {
 				old.progress.Flights = append(old.progress.Flights, Flight{PacketID: id + 1, QoS: 2, Sent: true, Released: true})
 			}
 		}
@@ -57,8 +58,8 @@ func (s *Store) migrate() error {
 		if _, err := (&Session{store: s, name: name}).stage(&w, &old.head, &old.progress, true); err != nil {
 			return err
 		}
-		w.count(old.head.Owner, 1)
-		if w.positions = append(w.positions, old.positions...); len(w.positions) >= migrationPositions {
+		w.adjustCount(old.head.Owner, 1)
+		if w.positions = append(w.positions, old.positions...); len(w.positions) >= migrationBatchSize {
 			if err := s.commit(&w); err != nil {
 				return err
 			}
@@ -102,7 +103,7 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in
 	}
 	old := sessions[p.Name]
 	if old == nil {
-		old = &legacySession{head: head{Expiry: cmp.Or(filter.Expires, Forever), Left: filter.Left}}
+		old = &legacySession{head: head{Expiry: cmp.Or(filter.Expires, Forever), DisconnectedAt: filter.Left}}
 		sessions[p.Name] = old
 	}
 	old.head.Owner = cmp.Or(old.head.Owner, record.Spec.Creator)
@@ -112,7 +113,7 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in
 	if len(filter.Filters) == 0 {
 		return nil
 	}
-	h := s.handle(in)
+	h := s.newStream(in)
 	cursor := Cursor{Stream: h.ID, Position: Position{after: record.Position.Upto, numbering: h.numbering, seen: record.Done}}
 	if p.Passed == 0 { // a snapshot has renumbered the batches
 		cursor.numbering, record.Position.Left = h.numbering+1, nil
@@ -129,7 +130,7 @@ func (old *legacySession) addFilters(streamName string, filters map[string]byte,
 	}
 }
 
-func (old *legacySession) addUnacknowledged(v *fabric.View, in *fabric.Collection, h *Stream, list []subscription.Left) error {
+func (old *legacySession) addUnacknowledged(v *fabric.View, in *fabric.Collection, h *Stream, list []subscription.Unacked) error {
 	for _, left := range list {
 		err := v.Batches(in, left.ID.Number, func(b fabric.Batch) bool {
 			if b.Number == left.ID.Number {

@@ -22,7 +22,7 @@ import (
 //	record = version | (stream | messages | bytes | key of the first cell)...
 const parkedVersion = 1
 
-// maxChangedBytes is how much a session parks or recalls between two commits.
+// maxChangedBytes limits the bytes that a session parks or recalls (reads back when due) between two commits.
 const maxChangedBytes = 1 << 20
 
 // Parked has the messages that a session has set aside before they were due. Its changes are committed with the next Progress, so the caller
@@ -48,13 +48,13 @@ func parkedTable(coll *fabric.Collection, session string) fabric.TableID {
 	return fabric.CollectionTable(coll, parkedPrefix+session)
 }
 
-// The key of a cell begins with dueBytes, and ends with indexBytes.
+// The sizes of the due time that begins a cell's key, and of the message index that ends it.
 const dueBytes, indexBytes = 8, 4
 
 func dueKey(due int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(due)) }
 func dueOf(key []byte) int64  { return int64(binary.BigEndian.Uint64(key)) }
 
-func (p *Parked) change(s *Stream) *tableChange {
+func (p *Parked) pendingChange(s *Stream) *tableChange {
 	if p.changes == nil {
 		p.changes = map[string]*tableChange{}
 	}
@@ -81,7 +81,7 @@ func (p *Parked) Add(s *Stream, m *Message) bool {
 	if !s.log.Core.Streams().Tables().MayGrow(p.tables[s.ID].bytes) {
 		return false
 	}
-	c := p.change(s)
+	c := p.pendingChange(s)
 	c.cells = append(c.cells, encodeCell(m))
 	p.changedBytes += m.Size() + len(m.Key)
 	return true
@@ -95,7 +95,7 @@ func (n *Session) readParked(s *Stream, read func(fabric.TableID, *parking.View)
 	}
 	defer closeView(v)
 	id := parkedTable(coll, n.name)
-	view, err := stream.ParkedTable{Log: s.log, ID: id}.In(v, coll)
+	view, err := stream.ParkedTable{Log: s.log, ID: id}.OpenForWrite(v, coll)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (n *Session) readParked(s *Stream, read func(fabric.TableID, *parking.View)
 // expired or were truncated.
 func (n *Session) Recall(s *Stream, nowMs int64, visit func(*Message) bool) error {
 	p := &n.Parked
-	c := p.change(s)
+	c := p.pendingChange(s)
 	err := n.readParked(s, func(_ fabric.TableID, v *parking.View) (err error) {
 		v.Table.Scan([]byte(p.tables[s.ID].first), dueKey(nowMs+1), func(key, data []byte) bool {
 			var m delivery.Message
@@ -131,7 +131,7 @@ func (n *Session) Recall(s *Stream, nowMs int64, visit func(*Message) bool) erro
 
 func encodeCell(m *Message) state.Cell {
 	content := delivery.Message{Key: m.Key, Properties: m.properties, Payload: m.Payload, Tag: m.Tag}
-	return state.Cell{Key: binary.BigEndian.AppendUint32(codec.AppendStamp(dueKey(m.Due), m.stamp), m.id.Index), Value: content.Copy()}
+	return state.Cell{Key: binary.BigEndian.AppendUint32(codec.AppendStamp(dueKey(m.Due), m.stamp), m.id.Index), Value: content.EncodeCopy()}
 }
 
 func decodeCell(key, data []byte) (delivery.Message, error) {
@@ -148,13 +148,13 @@ func decodeCell(key, data []byte) (delivery.Message, error) {
 func (s *Stream) recalledMessage(m *delivery.Message, nowMs int64) Message {
 	out := s.message(m)
 	coll, ok := s.log.Fabric.Collection(s.Name)
-	if ok && coll.Stream != nil && nowMs-m.Stamp.Time.Millis() < coll.Stream.Kept().Milliseconds() {
+	if ok && coll.Stream != nil && nowMs-m.Stamp.Time.Millis() < coll.Stream.EffectiveRetention().Milliseconds() {
 		if id, err := s.log.Locate(stream.MessageID(m)); err == nil {
 			out.id = id
 			return out
 		}
 	}
-	out.id.Number, out.numbering, out.copy = 0, 0, string(m.Copy()) // equal to the Ref that a later connection decodes
+	out.id.Number, out.numbering, out.copy = 0, 0, string(m.EncodeCopy()) // equal to the Ref that a later connection decodes
 	return out
 }
 
@@ -189,7 +189,7 @@ func (n *Session) stageParked(w *write, cursors []Cursor) (Parked, error) {
 			tables[id] = table
 		}
 	}
-	n.keepParked(w, tables)
+	n.setParkedTables(w, tables)
 	return Parked{tables: tables}, nil
 }
 
@@ -211,8 +211,8 @@ func (s *tableSummary) apply(table *state.Table, cells []state.Cell) {
 	table.Scan(from, nil, func(key, _ []byte) bool { s.first = string(key); return false })
 }
 
-// keepParked stores a list of tables, and drops the session's other tables.
-func (n *Session) keepParked(w *write, tables map[string]tableSummary) {
+// setParkedTables stores a list of tables, and drops the session's other tables.
+func (n *Session) setParkedTables(w *write, tables map[string]tableSummary) {
 	for id := range n.Parked.tables {
 		if _, kept := tables[id]; kept {
 			continue

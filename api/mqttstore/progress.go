@@ -27,7 +27,7 @@ type Cursor struct {
 	Dormant bool              // the client may not read the stream, so the session holds none of its messages
 }
 
-// Flight is a delivery with QoS 1 or 2 that the client has not completed.
+// Flight is an in-flight delivery: one with QoS 1 or 2 that the client has not fully acknowledged.
 type Flight struct {
 	Ref
 	PacketID    uint16
@@ -45,12 +45,13 @@ type Deferral struct {
 	Due int64 // Unix milliseconds
 }
 
-// Scan is the rest of the retained messages that a new subscription gets from a stream.
+// Scan is an unfinished delivery of a stream's retained messages to a new subscription. It continues after the key After.
 type Scan struct{ Filter, Stream, After string }
 
-// holds has the first batch that a session needs of each stream.
+// holds has, for each stream, the first batch that a session still needs. Retention keeps that batch and all later ones.
 type holds map[holdScope]uint64
 
+// holdScope is a stream with one numbering of its batches. Installing a snapshot begins a new numbering.
 type holdScope struct {
 	stream    string
 	numbering uint32
@@ -80,8 +81,8 @@ func holdsOf(p *Progress) holds {
 	return out
 }
 
-// cover reports whether the holds keep at least what others would.
-func (h holds) cover(others holds) bool {
+// covers reports whether h retains every batch that others retains.
+func (h holds) covers(others holds) bool {
 	for scope, number := range others {
 		if held, ok := h[scope]; !ok || held > number {
 			return false
@@ -90,7 +91,7 @@ func (h holds) cover(others holds) bool {
 	return true
 }
 
-// replace adds the records that turn the holds of a session into others.
+// replace adds to w the writes that replace a session's stored holds h with others.
 func (h holds) replace(w *write, others holds, session string) {
 	for scope, number := range h {
 		if other, ok := others[scope]; !ok || other != number {
@@ -99,7 +100,7 @@ func (h holds) replace(w *write, others holds, session string) {
 	}
 	for scope, number := range others {
 		if held, ok := h[scope]; !ok || held != number {
-			w.mark(scope.key(number, session))
+			w.putEmpty(scope.key(number, session))
 		}
 	}
 }
@@ -148,48 +149,48 @@ type progressEncoder struct {
 
 func encodeProgress(p *Progress, h holds, erased erasedKeys) []byte {
 	e := progressEncoder{data: append(make([]byte, 0, 256+8*len(p.Flights)), progressVersion), streams: map[string]int{}, erased: erased}
-	e.numbers(uint64(p.LastID), uint64(len(h)))
+	e.putUvarints(uint64(p.LastID), uint64(len(h)))
 	for _, scope := range slices.SortedFunc(maps.Keys(h), func(a, b holdScope) int {
 		return cmp.Or(cmp.Compare(a.stream, b.stream), cmp.Compare(a.numbering, b.numbering))
 	}) {
 		e.stream(scope.stream)
-		e.numbers(uint64(scope.numbering), h[scope])
+		e.putUvarints(uint64(scope.numbering), h[scope])
 	}
-	e.numbers(uint64(len(p.Cursors)))
+	e.putUvarints(uint64(len(p.Cursors)))
 	for i := range p.Cursors {
 		e.cursor(&p.Cursors[i])
 	}
-	e.numbers(uint64(len(p.Flights)))
+	e.putUvarints(uint64(len(p.Flights)))
 	for i := range p.Flights {
 		e.flight(&p.Flights[i])
 	}
-	e.numbers(uint64(len(p.Deferred)))
+	e.putUvarints(uint64(len(p.Deferred)))
 	for i := range p.Deferred {
-		e.numbers(uint64(p.Deferred[i].Due))
+		e.putUvarints(uint64(p.Deferred[i].Due))
 		e.ref(&p.Deferred[i].Ref)
 	}
-	scans := erased.keptScans(p.Scans)
-	e.numbers(uint64(len(scans)))
+	scans := erased.filterScans(p.Scans)
+	e.putUvarints(uint64(len(scans)))
 	for _, s := range scans {
-		e.text(s.Filter)
+		e.putString(s.Filter)
 		e.stream(s.Stream)
-		e.text(s.After)
+		e.putString(s.After)
 	}
 	return e.data
 }
 
-func (e *progressEncoder) numbers(list ...uint64) {
+func (e *progressEncoder) putUvarints(list ...uint64) {
 	for _, n := range list {
 		e.data = codec.AppendUvarint(e.data, n)
 	}
 }
 
-func (e *progressEncoder) text(s string) { e.data = codec.AppendBytes(e.data, s) }
+func (e *progressEncoder) putString(s string) { e.data = codec.AppendBytes(e.data, s) }
 
 func (e *progressEncoder) stream(id string) {
-	place := e.streams[id]
-	if e.numbers(uint64(place)); place == 0 {
-		e.text(id)
+	ordinal := e.streams[id]
+	if e.putUvarints(uint64(ordinal)); ordinal == 0 {
+		e.putString(id)
 		e.streams[id] = len(e.streams) + 1
 	}
 }
@@ -203,22 +204,22 @@ func flag(set bool, bit uint64) uint64 {
 
 func (e *progressEncoder) cursor(c *Cursor) {
 	e.stream(c.Stream)
-	e.numbers(uint64(c.numbering), c.after.Number, uint64(c.after.Index), c.replay)
+	e.putUvarints(uint64(c.numbering), c.after.Number, uint64(c.after.Index), c.replay)
 	e.data = codec.AppendVector(e.data, c.seen)
-	filters := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Starts)), e.erased.hasFilter)
-	e.numbers(flag(c.Dormant, 1), uint64(len(filters)))
+	filters := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Starts)), e.erased.matchesFilter)
+	e.putUvarints(flag(c.Dormant, 1), uint64(len(filters)))
 	for _, filter := range filters {
-		e.text(filter)
-		e.numbers(c.Starts[filter])
+		e.putString(filter)
+		e.putUvarints(c.Starts[filter])
 	}
 }
 
 func (e *progressEncoder) flight(f *Flight) {
-	e.numbers(uint64(f.QoS)|flag(f.Retain, flightRetain)|flag(f.Sent, flightSent)|flag(f.Released, flightReleased)|flag(f.Shared, flightShared), uint64(f.PacketID))
+	e.putUvarints(uint64(f.QoS)|flag(f.Retain, flightRetain)|flag(f.Sent, flightSent)|flag(f.Released, flightReleased)|flag(f.Shared, flightShared), uint64(f.PacketID))
 	e.ref(&f.Ref)
-	e.numbers(uint64(len(f.Identifiers)))
+	e.putUvarints(uint64(len(f.Identifiers)))
 	for _, id := range f.Identifiers {
-		e.numbers(uint64(id))
+		e.putUvarints(uint64(id))
 	}
 }
 
@@ -228,23 +229,23 @@ func (e *progressEncoder) ref(r *Ref) {
 	}
 	switch e.last.id.Index = r.id.Index; {
 	case r.retained:
-		e.numbers(refRetained)
+		e.putUvarints(refRetained)
 		e.stream(r.Stream)
 		e.data = codec.AppendStamp(e.data, r.stamp)
-		e.text(r.key)
+		e.putString(r.key)
 	case r.copy != "":
-		e.numbers(refCopy)
+		e.putUvarints(refCopy)
 		e.stream(r.Stream)
 		e.data = codec.AppendStamp(e.data, r.stamp)
-		e.numbers(uint64(r.id.Index))
-		e.text(r.copy)
+		e.putUvarints(uint64(r.id.Index))
+		e.putString(r.copy)
 	case e.last == *r:
-		e.numbers(refSameBatch, uint64(r.id.Index))
+		e.putUvarints(refSameBatch, uint64(r.id.Index))
 	default:
-		e.numbers(refBatch)
+		e.putUvarints(refBatch)
 		e.stream(r.Stream)
 		e.data = codec.AppendStamp(e.data, r.stamp)
-		e.numbers(uint64(r.numbering), r.id.Number, uint64(r.id.Index))
+		e.putUvarints(uint64(r.numbering), r.id.Number, uint64(r.id.Index))
 	}
 	e.last = *r
 }
@@ -281,16 +282,16 @@ func decodeProgress(data []byte) (p Progress, h holds, err error) {
 }
 
 func (d *progressDecoder) stream() string {
-	place := d.Uvarint()
+	ordinal := d.Uvarint()
 	switch {
-	case place == 0:
+	case ordinal == 0:
 		d.streams = append(d.streams, d.String())
 		return d.streams[len(d.streams)-1]
-	case place > uint64(len(d.streams)):
+	case ordinal > uint64(len(d.streams)):
 		d.Fail("unknown stream")
 		return ""
 	}
-	return d.streams[place-1]
+	return d.streams[ordinal-1]
 }
 
 func (d *progressDecoder) cursor() Cursor {

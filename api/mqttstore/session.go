@@ -34,12 +34,12 @@ type Subscription struct {
 
 // head is the part of a session that rarely changes.
 type head struct {
-	Owner         string         `json:"owner"`              // a hash of the credential; empty in some migrated sessions
-	Expiry        uint32         `json:"expiry"`             // seconds
-	Left          int64          `json:"left,omitempty"`     // when the client disconnected; 0 while it is connected, and after a crash
-	Run           int64          `json:"run,omitempty"`      // Store.started of the last connection
-	Deadline      int64          `json:"deadline,omitempty"` // the time of its expiry record; 0 for none
-	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+	Owner          string         `json:"owner"`              // a hash of the credential; empty in some migrated sessions
+	Expiry         uint32         `json:"expiry"`             // seconds
+	DisconnectedAt int64          `json:"left,omitempty"`     // when the client disconnected; 0 while it is connected, and after a crash
+	StoreStarted   int64          `json:"run,omitempty"`      // Store.started of the last connection
+	Deadline       int64          `json:"deadline,omitempty"` // the time of its expiry record; 0 for none
+	Subscriptions  []Subscription `json:"subscriptions,omitempty"`
 }
 
 // Session is the session of a connected client. UnreleasedRecord and SaveUnreleased may run concurrently with its other methods.
@@ -60,7 +60,7 @@ type Session struct {
 	progress []byte // as stored
 }
 
-// ownerOf identifies a credential as the creator of a subscription does, so that migrated sessions have the same owner.
+// ownerOf hashes the caller's credential in the same way as a subscription's Creator, so that migrated sessions keep their owner.
 func ownerOf(c *api.Call) string {
 	sum := sha256.Sum256([]byte(c.Identity.Bearer()))
 	return hex.EncodeToString(sum[:16])
@@ -80,14 +80,15 @@ func (s *Store) Open(c *api.Call, client string, clean bool, expiry uint32) (*Se
 	return n, err
 }
 
-// connect keeps the sweep away from a session. The store has no goroutine, so connections also run the migration and the sweep. A failed migration
-// refuses only a client that needs a stored session, which may be one that is not converted yet.
-func (s *Store) connect(name string, stored bool) error {
+// connect marks a session as connected, so that the expiry sweep skips it. The store has no goroutine, so connect also runs the
+// migration and the sweep. A failed migration refuses only a client that needs a stored session, since that session may not be
+// converted yet.
+func (s *Store) connect(name string, needsStoredSession bool) error {
 	s.lock <- struct{}{}
 	defer func() { <-s.lock }()
 	if s.fabric.WritesRefused() == nil { // clean sessions can still subscribe
 		if err := s.migrateOnce(); err != nil {
-			if s.config.Log.Warn("the MQTT sessions of an earlier version were not converted", "error", err); stored {
+			if s.config.Log.Warn("the MQTT sessions of an earlier version were not converted", "error", err); needsStoredSession {
 				return err
 			}
 		}
@@ -116,7 +117,7 @@ func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Sess
 		return nil, api.Fail(api.Forbidden, "the name of the session collides with that of another credential: use another client id")
 	}
 	var w write
-	if n.Present && (clean || s.expired(&n.head)) {
+	if n.Present && (clean || s.isExpired(&n.head)) {
 		n.remove(&w)
 		n = &Session{store: s, name: name}
 	}
@@ -124,15 +125,15 @@ func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Sess
 		return n, s.commit(&w)
 	}
 	if n.Present && n.head.Owner != owner {
-		w.count(n.head.Owner, -1)
-		w.count(owner, 1)
+		w.adjustCount(n.head.Owner, -1)
+		w.adjustCount(owner, 1)
 	} else if !n.Present {
 		if err := s.admit(&w, owner, s.limitOf(c)); err != nil {
 			return nil, err
 		}
 	}
 	next := n.head
-	next.Owner, next.Expiry, next.Left, next.Run = owner, expiry, 0, s.started
+	next.Owner, next.Expiry, next.DisconnectedAt, next.StoreStarted = owner, expiry, 0, s.started
 	return n, n.save(&w, &next, nil, false)
 }
 
@@ -153,7 +154,7 @@ func (s *Store) admit(w *write, owner string, limit int) error {
 	if err == nil && count+w.counts[owner] >= limit {
 		return api.Fail(api.TooManyOpen, "the credential has %d persistent MQTT sessions, which is the limit: end some, or let them expire", count)
 	}
-	w.count(owner, 1)
+	w.adjustCount(owner, 1)
 	return err
 }
 
@@ -199,17 +200,17 @@ func (n *Session) remove(w *write) {
 	if n.head.Deadline != 0 {
 		w.remove(expiryKey(n.head.Deadline) + n.name)
 	}
-	for _, streamName := range n.head.memberships() {
+	for _, streamName := range n.head.sharedOnlyStreams() {
 		w.remove(memberKey(streamName, n.name))
 	}
-	n.keepParked(w, nil)
+	n.setParkedTables(w, nil)
 	n.holds.replace(w, nil, n.name)
-	w.count(n.head.Owner, -1)
+	w.adjustCount(n.head.Owner, -1)
 }
 
 // save commits a write together with the parts of the session that are not nil.
-func (n *Session) save(w *write, h *head, p *Progress, tighten bool) error {
-	committed, err := n.stage(w, h, p, tighten)
+func (n *Session) save(w *write, h *head, p *Progress, advanceHolds bool) error {
+	committed, err := n.stage(w, h, p, advanceHolds)
 	if err == nil {
 		err = n.store.commit(w)
 	}
@@ -219,14 +220,16 @@ func (n *Session) save(w *write, h *head, p *Progress, tighten bool) error {
 	return err
 }
 
-// stage adds the parts of the session that are not nil to a write. A hold moves forward only with tighten, because that takes two more records.
-func (n *Session) stage(w *write, h *head, p *Progress, tighten bool) (committed func(), err error) {
+// stage adds the parts of the session that are not nil to a write, and returns a function to call after its commit. Holds,
+// which keep retention from deleting undelivered messages, normally move forward only with advanceHolds, because that writes
+// two more records.
+func (n *Session) stage(w *write, h *head, p *Progress, advanceHolds bool) (committed func(), err error) {
 	nextHolds, progress, parked := n.holds, n.progress, n.Parked
 	if p != nil {
 		if parked, err = n.stageParked(w, p.Cursors); err != nil {
 			return nil, err
 		}
-		if needed := holdsOf(p); tighten || !n.holds.cover(needed) {
+		if needed := holdsOf(p); advanceHolds || !n.holds.covers(needed) {
 			n.holds.replace(w, needed, n.name)
 			nextHolds = needed
 		}
@@ -250,13 +253,13 @@ func (n *Session) stageHead(w *write, h *head) {
 	}
 	if h.Deadline = 0; h.Expiry != Forever {
 		h.Deadline = n.store.expiresAt(h)
-		w.mark(expiryKey(h.Deadline) + n.name)
+		w.putEmpty(expiryKey(h.Deadline) + n.name)
 	}
-	for _, streamName := range n.head.memberships() {
+	for _, streamName := range n.head.sharedOnlyStreams() {
 		w.remove(memberKey(streamName, n.name))
 	}
-	for _, streamName := range h.memberships() {
-		w.mark(memberKey(streamName, n.name))
+	for _, streamName := range h.sharedOnlyStreams() {
+		w.putEmpty(memberKey(streamName, n.name))
 	}
 	w.put(headPrefix+n.name, encodeHead(*h, n.store.erased))
 }
@@ -288,7 +291,7 @@ func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
 			return err
 		}
 	}
-	ctx, cancel := n.store.deadline()
+	ctx, cancel := n.store.timeoutContext()
 	defer cancel()
 	var w write
 	committed, err := n.stage(&w, nil, p, false)
@@ -305,7 +308,7 @@ func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
 	return translate(err)
 }
 
-// Close stores the end of the connection. An expiry of 0 removes the session.
+// Close records the disconnect and stores the progress. An expiry of 0 removes the session.
 func (n *Session) Close(expiry uint32, p *Progress) error {
 	defer n.store.disconnect(n.name)
 	var w write
@@ -317,7 +320,7 @@ func (n *Session) Close(expiry uint32, p *Progress) error {
 		return n.store.commit(&w)
 	}
 	next := n.head
-	next.Expiry, next.Left = expiry, n.store.clock.WallMs()
+	next.Expiry, next.DisconnectedAt = expiry, n.store.clock.WallMs()
 	return n.save(&w, &next, p, true)
 }
 
@@ -330,7 +333,7 @@ func (n *Session) UnreleasedRecord(ids map[uint16]uint64) Record {
 	return r
 }
 
-// SaveUnreleased stores UnreleasedRecord without any message.
+// SaveUnreleased commits UnreleasedRecord by itself, without publishing a message.
 func (n *Session) SaveUnreleased(ids map[uint16]uint64) error {
 	return n.store.commit(&write{records: []Record{n.UnreleasedRecord(ids)}})
 }

@@ -12,7 +12,7 @@ const headSample = `{"owner":"ab","expiry":60,"left":1000,"run":7,"deadline":610
 
 func TestSessionKeepsItsFormat(t *testing.T) {
 	t.Parallel()
-	h := head{Owner: "ab", Expiry: 60, Left: 1000, Run: 7, Subscriptions: []Subscription{
+	h := head{Owner: "ab", Expiry: 60, DisconnectedAt: 1000, StoreStarted: 7, Subscriptions: []Subscription{
 		{Filter: "$share/g/a/#", QoS: 2, NoLocal: true, RetainAsPublished: true, Identifier: 9, Stream: "a", Since: 5, Joined: []string{"a\x00a/1"}}}}
 	n, ids := &Session{store: &Store{}, name: "N"}, map[uint16]uint64{0x0102: 0x0303030303030303}
 	w := write{records: []Record{n.UnreleasedRecord(ids)}}

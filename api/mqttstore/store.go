@@ -133,11 +133,11 @@ func (w *write) put(key string, data []byte) {
 	w.records = append(w.records, Record{Key: key, Data: data})
 }
 
-// mark stores a record with an empty value.
-func (w *write) mark(key string)   { w.put(key, []byte{}) }
-func (w *write) remove(key string) { w.put(key, nil) }
+// putEmpty stores a record with an empty value.
+func (w *write) putEmpty(key string) { w.put(key, []byte{}) }
+func (w *write) remove(key string)   { w.put(key, nil) }
 
-func (w *write) count(owner string, change int) {
+func (w *write) adjustCount(owner string, change int) {
 	if w.counts == nil {
 		w.counts = map[string]int{}
 	}
@@ -169,7 +169,7 @@ func (s *Store) commitAll(writes []*write) error {
 		all.records, all.positions = append(all.records, w.records...), append(all.positions, w.positions...)
 		all.cells = append(all.cells, w.cells...)
 		for owner, change := range w.counts {
-			all.count(owner, change)
+			all.adjustCount(owner, change)
 		}
 	}
 	for _, owner := range slices.Sorted(maps.Keys(all.counts)) {
@@ -179,13 +179,13 @@ func (s *Store) commitAll(writes []*write) error {
 		}
 		all.records = append(all.records, countRecord(owner, count+all.counts[owner]))
 	}
-	ctx, cancel := s.deadline()
+	ctx, cancel := s.timeoutContext()
 	defer cancel()
 	_, err := s.fabric.Commit(ctx, fabric.Transaction{Records: all.records, Positions: all.positions, Cells: all.cells})
 	return translate(err)
 }
 
-func (s *Store) deadline() (context.Context, context.CancelFunc) {
+func (s *Store) timeoutContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), s.service.Limits().Deadline)
 }
 

@@ -41,7 +41,7 @@ type Stream struct {
 // idSeparator is between the name and the identity in Stream.ID.
 const idSeparator = "\x00"
 
-func (s *Store) handle(in *fabric.Collection) Stream {
+func (s *Store) newStream(in *fabric.Collection) Stream {
 	l := stream.NewLog(s.fabric, in.Name, in.ID())
 	return Stream{Name: in.Name, ID: in.Name + idSeparator + in.Identity().Text(), log: l, local: in.Local, numbering: l.Core.Streams().Numbering(in)}
 }
@@ -52,7 +52,7 @@ func (s *Store) Stream(name string) (Stream, bool) {
 	if !ok || in.Stream == nil || reserved.Hidden(name) {
 		return Stream{}, false
 	}
-	return s.handle(in), true
+	return s.newStream(in), true
 }
 
 // StreamOf finds a stream by its ID.
@@ -80,7 +80,7 @@ func (s *Store) Covered(filter string) (out []Stream) {
 		if in.Name == api.TopicsStream || in.Publisher.Name != "" || len(stream.Sources(in)) > 0 {
 			continue
 		}
-		if found, ok := s.Stream(in.Name); ok && found.ID == s.handle(in).ID { // a local stream can hide another one
+		if found, ok := s.Stream(in.Name); ok && found.ID == s.newStream(in).ID { // a local stream can hide another one
 			out = append(out, found)
 		}
 	}
@@ -121,8 +121,8 @@ type Ref struct {
 	id        subscription.ID
 	numbering uint32
 	retained  bool
-	key       string // of a retained message
-	copy      string // of a message that was parked, and which the stream may have deleted
+	key       string // the key of a retained message
+	copy      string // the encoded content of a message that was parked, which the stream may have deleted
 }
 
 // Batch returns the number of the message's batch. It is 0 for a retained message whose batch is deleted.
@@ -204,12 +204,12 @@ func (s *Stream) Renumber(c *Cursor, end *Position) {
 }
 
 // Replaced reports whether a snapshot was installed since the handle was made.
-func (s *Stream) Replaced() bool { return s.log.Replaced() }
+func (s *Stream) Replaced() bool { return s.log.IsStale() }
 
 // Changed returns a channel that is closed when Read may find more, or may fail.
 func (s *Stream) Changed() <-chan struct{} { return s.log.Changed() }
 
-// maxReadBytes bounds the time of one Read. A message counts with messageOverhead.
+// maxReadBytes limits the bytes that one Read scans. Each message counts as its payload plus messageOverhead.
 const (
 	maxReadBytes    = 2 << 20
 	messageOverhead = 256
@@ -228,9 +228,9 @@ func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, m
 			return true
 		}
 		stamp := batch[0].Stamp
-		passed := number < end.replay && end.seen.Covers(stamp)
+		alreadySeen := number < end.replay && end.seen.Covers(stamp)
 		for i := range batch {
-			if size += messageOverhead + len(batch[i].Payload); passed || !from.after.Less(batch[i].ID) {
+			if size += messageOverhead + len(batch[i].Payload); alreadySeen || !from.after.Less(batch[i].ID) {
 				continue
 			}
 			m = s.message(&batch[i])
@@ -251,9 +251,9 @@ func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, m
 
 // Loader loads messages by their Ref. It keeps the last batch, because the next message is usually in the same one.
 type Loader struct {
-	Store *Store
-	first Ref // any message of the batch
-	batch []delivery.Message
+	Store    *Store
+	batchRef Ref // any message of the batch
+	batch    []delivery.Message
 }
 
 // Load returns a message with the name of its stream. It returns nil if the message is deleted, or was retained and is replaced.
@@ -280,13 +280,13 @@ func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
 		m.Ref = *r
 		return &m, err
 	}
-	if l.first.Stream != r.Stream || l.first.stamp != r.stamp {
+	if l.batchRef.Stream != r.Stream || l.batchRef.stamp != r.stamp {
 		v, in, err := s.log.Open()
 		if err != nil {
 			return nil, err
 		}
 		defer closeView(v)
-		l.first, l.batch = *r, nil
+		l.batchRef, l.batch = *r, nil
 		number, found, err := v.BatchOf(in, r.stamp)
 		if err == nil && found {
 			err = stream.EachBatch(v, in, number, number+1, func(_ uint64, batch []delivery.Message) bool { l.batch = batch; return false })
@@ -342,7 +342,7 @@ func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Mess
 	page, next, err := retained.Page(v, s.Name, prefix, after)
 	for i := 0; err == nil && i < len(page); i++ {
 		var replaced bool
-		if replaced, err = s.replacedElsewhere(v, &page[i]); err == nil && !replaced {
+		if replaced, err = s.hasNewerInOtherStream(v, &page[i]); err == nil && !replaced {
 			m := s.retainedMessage(&page[i])
 			m.id.Number, _, err = v.BatchOf(in, m.stamp)
 			out = append(out, m)
@@ -354,7 +354,7 @@ func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Mess
 	return out, next, translate(err)
 }
 
-func (s *Stream) replacedElsewhere(v *fabric.View, m *retained.Message) (bool, error) {
+func (s *Stream) hasNewerInOtherStream(v *fabric.View, m *retained.Message) (bool, error) {
 	other, key := api.TopicsStream, stream.TopicOf(s.Name, m.Key)
 	if s.Name == api.TopicsStream {
 		other, key = stream.SplitTopic(m.Key, func(name string) bool { in, ok := v.Collection(name); return ok && in.Stream != nil })

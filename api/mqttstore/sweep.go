@@ -3,29 +3,29 @@ package mqttstore
 import "encoding/binary"
 
 const (
-	sweepIntervalMs = 1000
-	sweepSessions   = 256    // in one round; each connection can add one session, so the sweep keeps up
-	sweepOverlapMs  = 60_000 // an expiry record can be committed some time after it was computed
+	sweepIntervalMs  = 1000
+	maxSweepSessions = 256    // per round; each connection adds at most one session, so the sweep keeps up
+	sweepOverlapMs   = 60_000 // an expiry record can be committed some time after it was computed
 )
 
 func expiryKey(at int64) string {
 	return expiryPrefix + string(binary.BigEndian.AppendUint64(nil, uint64(at)))
 }
 
-// leftAt returns the time from which a session's expiry counts. A crash ends connections at an unknown time before the next start.
-func (s *Store) leftAt(h *head) int64 {
+// disconnectTime returns the time from which a session's expiry counts. A crash ends connections at an unknown time before the next start.
+func (s *Store) disconnectTime(h *head) int64 {
 	switch {
-	case h.Left != 0:
-		return h.Left
-	case h.Run != s.started:
+	case h.DisconnectedAt != 0:
+		return h.DisconnectedAt
+	case h.StoreStarted != s.started:
 		return s.started
 	}
 	return s.clock.WallMs()
 }
 
-func (s *Store) expiresAt(h *head) int64 { return s.leftAt(h) + int64(h.Expiry)*1000 }
+func (s *Store) expiresAt(h *head) int64 { return s.disconnectTime(h) + int64(h.Expiry)*1000 }
 
-func (s *Store) expired(h *head) bool {
+func (s *Store) isExpired(h *head) bool {
 	return h.Expiry != Forever && s.expiresAt(h) <= s.clock.WallMs()
 }
 
@@ -35,7 +35,7 @@ func (s *Store) sweep() error {
 	if now < s.nextSweep {
 		return nil
 	}
-	due, reached, err := s.due(now)
+	due, reached, err := s.dueSessions(now)
 	if err != nil {
 		return err
 	}
@@ -45,24 +45,24 @@ func (s *Store) sweep() error {
 		if err != nil || !n.Present {
 			continue // an unreadable session fails its own client, not the one that happens to sweep
 		}
-		if s.expired(&n.head) {
+		if s.isExpired(&n.head) {
 			n.remove(&w)
 			continue
 		}
-		n.head.Left = s.leftAt(&n.head) // the end of its last connection was not stored
+		n.head.DisconnectedAt = s.disconnectTime(&n.head) // the end of its last connection was not stored
 		n.stageHead(&w, &n.head)
 	}
 	if err := s.commit(&w); err != nil {
 		return err
 	}
-	if s.sweptTo = min(reached, now-sweepOverlapMs); len(due) < sweepSessions {
+	if s.sweptTo = min(reached, now-sweepOverlapMs); len(due) < maxSweepSessions {
 		s.nextSweep = now + sweepIntervalMs
 	}
 	return nil
 }
 
-// due lists the disconnected sessions whose expiry records are due, and the time up to which it has read the records.
-func (s *Store) due(now int64) (names []string, reached int64, err error) {
+// dueSessions lists the disconnected sessions whose expiry records are due, and the time up to which it has read the records.
+func (s *Store) dueSessions(now int64) (names []string, reached int64, err error) {
 	v := s.fabric.View()
 	defer closeView(v)
 	reached = now
@@ -71,10 +71,10 @@ func (s *Store) due(now int64) (names []string, reached int64, err error) {
 		if name := key[8:]; !s.connected[name] {
 			names = append(names, name)
 		}
-		if len(names) == sweepSessions {
+		if len(names) == maxSweepSessions {
 			reached = int64(binary.BigEndian.Uint64([]byte(key[:8])))
 		}
-		return len(names) < sweepSessions
+		return len(names) < maxSweepSessions
 	})
 	return names, reached, translate(err)
 }

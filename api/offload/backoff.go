@@ -7,10 +7,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The first pause is short, because one stall or unusual parameter must not send a frequent query away for long.
+// An abandoned query is not tried here again during a pause. The first pause is short, so that one stall or unusual parameter
+// does not send a frequent query to the fabric's machine for long.
 const (
-	firstPause   = time.Second
-	longestPause = time.Minute
+	minPause     = time.Second
+	maxPause     = time.Minute
 	backoffSlots = 4096
 )
 
@@ -30,7 +31,7 @@ func keyOf(fabric, rights, text string) uint64 {
 	return 31*(31*xxhash.Sum64String(fabric)+xxhash.Sum64String(rights)) + xxhash.Sum64String(text)
 }
 
-func (b *backoff) paused(key uint64, now time.Duration) bool {
+func (b *backoff) isPaused(key uint64, now time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	slot := &b.slots[key%backoffSlots]
@@ -43,9 +44,9 @@ func (b *backoff) pause(key uint64, now time.Duration) {
 	defer b.mu.Unlock()
 	slot := &b.slots[key%backoffSlots]
 	if slot.key != key {
-		*slot = pausedQuery{key: key, length: firstPause}
+		*slot = pausedQuery{key: key, length: minPause}
 	} else if now >= slot.until {
-		slot.length = min(2*slot.length, longestPause)
+		slot.length = min(2*slot.length, maxPause)
 	}
 	slot.until = now + slot.length
 }

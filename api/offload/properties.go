@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// Change is the new query properties of a fabric. It can be sent as JSON.
+// Change holds the new query properties (the settings of query tracking) of a fabric. It can be sent as JSON.
 type Change struct {
 	Fabric   string // as in query.Request
 	Tracking query.Tracking
@@ -64,8 +64,8 @@ func (p *Properties) Watch(notify func(Change)) (stop func()) {
 	}
 }
 
-// slowWithin reports whether a query of a fabric can count as slow without exceeding the budget.
-func (p *Properties) slowWithin(fabric string, budget time.Duration) bool {
+// canBeSlowWithin reports whether a query of a fabric can count as slow without exceeding the budget.
+func (p *Properties) canBeSlowWithin(fabric string, budget time.Duration) bool {
 	t := p.engine.Tracking(fabric)
 	return t.Enabled && t.Slow && t.SlowAfter >= 0 && t.SlowAfter <= budget
 }

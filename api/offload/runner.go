@@ -23,7 +23,7 @@ var errDeclined = errors.New("the query needs the machine that runs its fabric")
 
 // Runner runs the speculative queries of one machine. It is safe for concurrent use.
 type Runner struct {
-	Budget     time.Duration // of one query; it must not change while requests run
+	Budget     time.Duration // the time limit of one query; it must not change while requests run
 	Properties Properties
 
 	engine   *query.Engine // separate from the machine's engine, to keep abandoned queries out of the lists of running and slow ones
@@ -53,13 +53,13 @@ type Query struct {
 // Run fails unless the query only reads what a followed copy can serve, ends within the budget, and fits into one batch.
 func (r *Runner) Run(ctx context.Context, q *Query) error {
 	key := keyOf(q.Request.Fabric, q.Rights.Fingerprint(), q.Request.Text)
-	if q.Request.Scripts != nil || r.Properties.slowWithin(q.Request.Fabric, r.Budget) || r.backoff.paused(key, r.clock.Monotonic()) {
+	if q.Request.Scripts != nil || r.Properties.canBeSlowWithin(q.Request.Fabric, r.Budget) || r.backoff.isPaused(key, r.clock.Monotonic()) {
 		return errDeclined
 	}
 	err := r.attempt(ctx, q)
 	if err == nil {
 		r.backoff.reset(key)
-	} else if ctx.Err() == nil { // a caller that has left says nothing about the query
+	} else if ctx.Err() == nil { // a cancellation by the caller is not the query's fault
 		r.backoff.pause(key, r.clock.Monotonic())
 	}
 	return err

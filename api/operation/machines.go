@@ -3,12 +3,12 @@ package operation
 // Machine specifies where an operation runs in a location of several machines.
 type Machine uint8
 
-// The machines.
+// The machines on which an operation can run.
 const (
 	// OnOwner is the default without Spec.Data: the machine that owns the location. It has read replicas (followed copies)
 	// of the fabrics that it has delegated to other machines.
 	OnOwner Machine = iota
-	// OnOwnerRecalling may take a fabric back from its delegate, so a move must not wait for it.
+	// OnOwnerRecalling runs on the owner and may take a fabric back from its delegate, so the move of a fabric must not wait for it.
 	OnOwnerRecalling
 	// OnFabricMachine is the default with Data: the machine that runs the fabric.
 	OnFabricMachine

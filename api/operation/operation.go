@@ -18,13 +18,13 @@ type Spec struct {
 	Fabric bool // it runs in the fabric that the request names
 	Data   bool // it needs the contents of that fabric, so it cannot run at a location that is still copying them
 
-	Partial      bool // it honours rights that cover only some documents or fields of a collection
-	Publishes    bool // it only adds messages, so the caller needs no right to read them
-	Removes      bool // it is a write that frees storage, so a tenant at its storage limit may still run it
-	Unmetered    bool // it is not counted for the tenant; the requests inside a batch or a job are
-	WritesSystem bool // it writes to the planet's system fabric, whichever fabric the request names
-	Metrics      bool // it only reads metrics, so a monitoring key may run it
-	Diagnostic   bool // it shows how the locations are doing, which is hidden from end users who do not administer their fabric
+	FineGrainedAccess bool // it enforces row and field rules, so a caller with access to only part of a collection may run it
+	PublishOnly       bool // it only adds messages, so the caller needs no right to read them
+	FreesStorage      bool // it is a write that frees storage, so a tenant at its storage limit may still run it
+	Unmetered         bool // it is not counted for the tenant; the requests inside a batch or a job are
+	WritesSystem      bool // it writes to the planet's system fabric, whichever fabric the request names
+	Metrics           bool // it only reads metrics, so a monitoring key may run it
+	Diagnostic        bool // it shows how the locations are doing, which is hidden from end users who do not administer their fabric
 
 	Transaction Transaction
 	FeedTicket  FeedTicket
@@ -111,7 +111,7 @@ const (
 )
 
 // Grows reports whether the operation may add to what the tenant stores.
-func (s *Spec) Grows() bool { return s.Class == Writes && !s.Removes }
+func (s *Spec) Grows() bool { return s.Class == Writes && !s.FreesStorage }
 
 // ReadOnly reports whether the operation is known to write nothing.
 func (s *Spec) ReadOnly() bool { return s.Right == Read && (s.Class == Reads || s.Class == Queries) }
@@ -122,12 +122,13 @@ type group struct {
 	operations []Spec
 }
 
+// target says what a group of operations needs of the fabric that the request names.
 type target uint8
 
 const (
-	noFabric target = iota
-	fabricSettings
-	fabricData
+	noFabric       target = iota
+	fabricSettings        // the fabric, but not its contents; see Spec.Fabric
+	fabricData            // its contents too; see Spec.Data
 )
 
 // All lists every operation.

@@ -6,7 +6,7 @@ import "strings"
 // A placed collection has its definition in the parent and its rows in regions.
 type Regional uint8
 
-// The classes. A request that names a cursor or a transaction runs where that was opened.
+// The routing classes. A request that names a cursor or a transaction runs where that was opened.
 const (
 	// Unclassified never runs in a region, and refuses placed collections. No operation of the table has it.
 	Unclassified Regional = iota
@@ -15,10 +15,10 @@ const (
 	// ByHeader runs in the region that the header names, and otherwise in the parent, where it refuses placed collections unless
 	// the gateway spreads it over their regions.
 	ByHeader
-	// Describes is ByHeader, but the parent answers for placed collections too, because it has their definitions.
-	Describes
-	// Counts is ByHeader, but its result may leave a region whose policy is region.Aggregates.
-	Counts
+	// ByHeaderMetadata is like ByHeader, but the parent answers for placed collections too, because it has their definitions.
+	ByHeaderMetadata
+	// ByHeaderCount is like ByHeader, but its result may leave a region whose policy is region.Aggregates.
+	ByHeaderCount
 	// ByPath is ByHeader with the region in the path.
 	ByPath
 	// ByKey runs in the region of the key in its path.
@@ -67,10 +67,10 @@ var regionalIDs = map[Regional]string{
 		listGuests sayInRoom enterRoom publishBySocket consumeBySocket readBySocket
 		getMesh followMesh getSelf getTree listEvents getHistory getDigest setAnchor evictLocation leaveFabric`,
 
-	Describes: `listCollections getCollection getCollectionProperties getCollectionMetadata refreshCollection listKeyValueCollections
+	ByHeaderMetadata: `listCollections getCollection getCollectionProperties getCollectionMetadata refreshCollection listKeyValueCollections
 		listIndexes getIndex listStreams getStream createFeedTicket refuseKey groupKeyValues`,
 
-	Counts: `countDocuments countKeyValues`,
+	ByHeaderCount: `countDocuments countKeyValues`,
 
 	ByKey: `getDocument headDocument replaceDocument updateDocument removeDocument getSeal sealField
 		getProvenance getWhy getCosts restoreLost getHome moveHome getRights getValue headValue removeValue

@@ -2,7 +2,9 @@ package operation
 
 // Data table: the operations of the public interface.
 
-// groups has every operation once. Package gateway/openapi has the path and a summary for each ID.
+// groups lists every operation once. Spec, in operation.go, documents the fields. FineGrainedAccess marks the operations that
+// enforce row and field rules, which callers with access to only part of a collection may therefore run. Package
+// gateway/openapi has the path and a summary for each ID.
 var groups = []group{
 	// Access
 	{noFabric, []Spec{
@@ -112,50 +114,50 @@ var groups = []group{
 	// Data subjects
 	{fabricData, []Spec{
 		{ID: "moveSubject", Right: Write, Scope: OfFabric, Class: Writes, Audit: AuditAlways},
-		{ID: "eraseSubject", Right: Write, Scope: OfFabric, Class: Writes, Removes: true, Audit: AuditAlways},
+		{ID: "eraseSubject", Right: Write, Scope: OfFabric, Class: Writes, FreesStorage: true, Audit: AuditAlways},
 		{ID: "listErasures", Right: Admin, Scope: OfFabric, Class: Reads},
 	}},
 	// Collections
 	{fabricData, []Spec{
-		{ID: "listCollections", Right: Read, Scope: OfContent, Partial: true},
+		{ID: "listCollections", Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "createCollection", Right: Admin, Scope: OfContent, Audit: AuditAlways},
-		{ID: "getCollection", Right: Read, Scope: OfCollection, Partial: true},
+		{ID: "getCollection", Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "dropCollection", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "getCollectionProperties", Right: Read, Scope: OfCollection, Partial: true},
+		{ID: "getCollectionProperties", Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setCollectionProperties", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "countDocuments", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
+		{ID: "countDocuments", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "getCollectionFigures", Right: Read, Scope: OfCollection},
-		{ID: "getCollectionMetadata", Right: Read, Scope: OfCollection, Partial: true},
+		{ID: "getCollectionMetadata", Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setCollectionMetadata", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "listUnplacedRows", Right: Admin, Scope: OfCollection},
 		{ID: "removeUnplacedRows", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "getHomes", Right: Read, Scope: OfCollection},
+		{ID: "getHomes", Right: Read, Scope: OfCollection}, // counts strong documents by their home location
 		{ID: "truncateCollection", Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
-		{ID: "refreshCollection", Right: Read, Scope: OfCollection, Partial: true},
+		{ID: "refreshCollection", Right: Read, Scope: OfCollection, FineGrainedAccess: true}, // a no-op for compatibility
 		{ID: "renameCollection", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 	}},
 	// Documents
 	{fabricData, []Spec{
-		{ID: "insertDocuments", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "insertDocument", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "replaceDocuments", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "readDocuments", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "updateDocuments", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "removeDocuments", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
-		{ID: "getDocument", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "headDocument", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "replaceDocument", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "updateDocument", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "removeDocument", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
-		{ID: "refuseKey", Right: Authenticated, Scope: OfCollection, Partial: true, Transaction: TxJoined}, // rejects a key with a slash
+		{ID: "insertDocuments", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "insertDocument", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "replaceDocuments", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "readDocuments", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "updateDocuments", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "removeDocuments", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
+		{ID: "getDocument", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "headDocument", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "replaceDocument", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "updateDocument", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "removeDocument", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
+		{ID: "refuseKey", Right: Authenticated, Scope: OfCollection, FineGrainedAccess: true, Transaction: TxJoined}, // rejects a key with a slash
 		{ID: "getSeal", Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "sealField", Right: Write, Scope: OfCollection, Class: Writes},
-		{ID: "listEdges", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "writeAtomically", Right: Write, Scope: OfContent, Class: Writes, Partial: true, Transaction: TxJoined},
+		{ID: "sealField", Right: Write, Scope: OfCollection, Class: Writes}, // closes an increasing field to later writes
+		{ID: "listEdges", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "writeAtomically", Right: Write, Scope: OfContent, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "getProvenance", Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "getWhy", Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "getCosts", Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "restoreLost", Right: Write, Scope: OfCollection, Class: Writes},
+		{ID: "getWhy", Right: Read, Scope: OfCollection, Class: Reads},        // the writes behind a document, and those that lost conflicts
+		{ID: "getCosts", Right: Read, Scope: OfCollection, Class: Reads},      // what each constraint adds to a write
+		{ID: "restoreLost", Right: Write, Scope: OfCollection, Class: Writes}, // repeats a write that lost a conflict
 		{ID: "getHome", Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "moveHome", Right: Write, Scope: OfCollection, Class: Writes},
 		{ID: "getRights", Right: Read, Scope: OfCollection, Class: Reads}, // the escrow shares of bounded counters
@@ -166,19 +168,19 @@ var groups = []group{
 	}},
 	// Key-values
 	{fabricData, []Spec{
-		{ID: "listKeyValueCollections", Right: Read, Scope: OfContent, Partial: true},
+		{ID: "listKeyValueCollections", Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "createKeyValueCollection", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "dropKeyValueCollection", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "countKeyValues", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "listKeysOfValues", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
+		{ID: "countKeyValues", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "listKeysOfValues", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "truncateKeyValues", Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
-		{ID: "setValues", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "getValue", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "headValue", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "removeValue", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
-		{ID: "getValues", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "removeValues", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
-		{ID: "groupKeyValues", Right: Authenticated, Scope: OfCollection, Partial: true},
+		{ID: "setValues", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "getValue", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "headValue", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "removeValue", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
+		{ID: "getValues", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "removeValues", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
+		{ID: "groupKeyValues", Right: Authenticated, Scope: OfCollection, FineGrainedAccess: true},
 	}},
 	// Indexes
 	{fabricData, []Spec{
@@ -190,28 +192,28 @@ var groups = []group{
 	}},
 	// Time series
 	{fabricData, []Spec{
-		{ID: "insertPoints", Right: Write, Scope: OfCollection, Class: Writes, Partial: true},
+		{ID: "insertPoints", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true},
 	}},
 	// Import and export
 	{fabricData, []Spec{
-		{ID: "importLines", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "importRows", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "exportCollection", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "exportQuery", Right: Read, Scope: OfContent, Class: Queries, Partial: true, Transaction: TxJoined},
+		{ID: "importLines", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "importRows", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "exportCollection", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "exportQuery", Right: Read, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
 	}},
 	// Queries
 	{fabricData, []Spec{
-		{ID: "followQuery", Right: Authenticated, Scope: OfContent, Class: Streams, Partial: true, FeedTicket: TicketOfFabric},
-		{ID: "followLongQuery", Right: Authenticated, Scope: OfContent, Class: Streams, Partial: true, FeedTicket: TicketOfFabric},
-		{ID: "followQueryBySocket", Right: Authenticated, Scope: OfContent, Class: Streams, Partial: true, FeedTicket: TicketOfFabric},
-		{ID: "runQuery", Right: Authenticated, Scope: OfContent, Class: Queries, Partial: true, Transaction: TxJoined},
-		{ID: "nextBatch", Right: Authenticated, Scope: OfOwn, Class: Queries, Partial: true, Transaction: TxJoined},
-		{ID: "nextBatchByPost", Right: Authenticated, Scope: OfOwn, Class: Queries, Partial: true, Transaction: TxJoined},
-		{ID: "repeatBatch", Right: Authenticated, Scope: OfOwn, Class: Queries, Partial: true, Transaction: TxJoined},
+		{ID: "followQuery", Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric},
+		{ID: "followLongQuery", Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric},
+		{ID: "followQueryBySocket", Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric},
+		{ID: "runQuery", Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "nextBatch", Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "nextBatchByPost", Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "repeatBatch", Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "closeCursor", Right: Authenticated, Scope: OfOwn, Transaction: TxJoined},
 		{ID: "runSQL", Right: Authenticated, Scope: OfContent},
-		{ID: "parseQuery", Right: Authenticated, Scope: OfContent, Partial: true, Transaction: TxIgnored},
-		{ID: "explainQuery", Right: Authenticated, Scope: OfContent, Class: Queries, Partial: true, Transaction: TxJoined},
+		{ID: "parseQuery", Right: Authenticated, Scope: OfContent, FineGrainedAccess: true, Transaction: TxIgnored},
+		{ID: "explainQuery", Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "listRunningQueries", Right: Admin, Scope: OfOwn},
 		{ID: "listSlowQueries", Right: Admin, Scope: OfOwn},
 		{ID: "clearSlowQueries", Right: Admin, Scope: OfFabric, Transaction: TxIgnored, Audit: AuditAlways},
@@ -229,8 +231,8 @@ var groups = []group{
 		{ID: "saveWorker", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "listWorkers", Right: Read, Scope: OfContent},
 		{ID: "importWorkers", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
-		{ID: "runWorker", Right: Run, Scope: OfWorker, Class: Queries, Partial: true, Transaction: TxJoined},
-		{ID: "nextBatchOfWorker", Right: Authenticated, Scope: OfOwn, Class: Queries, Partial: true, Transaction: TxJoined},
+		{ID: "runWorker", Right: Run, Scope: OfWorker, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "nextBatchOfWorker", Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "getWorker", Right: Read, Scope: OfWorker},
 		{ID: "updateWorker", Right: Admin, Scope: OfWorker, Audit: AuditAlways},
 		{ID: "removeWorker", Right: Admin, Scope: OfWorker, Audit: AuditAlways},
@@ -261,7 +263,7 @@ var groups = []group{
 		{ID: "getStreamApp", Right: Read, Scope: OfWorker, Class: Reads},
 		{ID: "updateStreamApp", Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
 		{ID: "activateStreamApp", Right: Admin, Scope: OfContent, Audit: AuditAlways},
-		{ID: "askStreamApp", Right: Read, Scope: OfWorker, Class: Queries, Partial: true},
+		{ID: "askStreamApp", Right: Read, Scope: OfWorker, Class: Queries, FineGrainedAccess: true}, // queries a table of a pipeline
 		{ID: "dropStreamApp", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 	}},
 	// Functions
@@ -270,13 +272,13 @@ var groups = []group{
 		{ID: "deployFunction", Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
 		{ID: "getDeployment", Right: Read, Scope: OfWorker, Class: Reads},
 		{ID: "dropFunction", Right: Admin, Scope: OfContent, Audit: AuditAlways},
-		{ID: "callFunction", Right: Run, Scope: OfWorker, Class: Queries, Partial: true},
+		{ID: "callFunction", Right: Run, Scope: OfWorker, Class: Queries, FineGrainedAccess: true},
 		{ID: "tryFunction", Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
 		{ID: "rollBackFunction", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "listFunctionLogs", Right: Read, Scope: OfWorker, Class: Reads},
 		{ID: "retryFunctionFaults", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "listFunctionDeliveries", Right: Read, Scope: OfWorker, Class: Reads},
-		{ID: "visitFunction", Right: Public, Scope: OfPlanet, Class: Queries, Audit: AuditNever},
+		{ID: "visitFunction", Right: Public, Scope: OfPlanet, Class: Queries, Audit: AuditNever}, // calls a public function
 		{ID: "listSecrets", Right: Admin, Scope: OfContent, Class: Reads},
 		{ID: "setSecret", Right: Admin, Scope: OfContent, Class: Writes, Audit: AuditAlways},
 		{ID: "dropSecret", Right: Admin, Scope: OfContent, Audit: AuditAlways},
@@ -291,40 +293,40 @@ var groups = []group{
 	}},
 	// Transactions
 	{fabricData, []Spec{
-		{ID: "beginTransaction", Right: Authenticated, Scope: OfContent, Class: Queries, Partial: true, Transaction: TxIgnored},
+		{ID: "beginTransaction", Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
 		{ID: "listTransactions", Right: Authenticated, Scope: OfOwn},
-		{ID: "runScript", Right: Authenticated, Scope: OfContent, Class: Queries, Partial: true, Transaction: TxIgnored},
+		{ID: "runScript", Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
 		{ID: "getTransaction", Right: Authenticated, Scope: OfOwn},
-		{ID: "commitTransaction", Right: Authenticated, Scope: OfOwn, Class: Queries, Partial: true, Transaction: TxIgnored},
-		{ID: "abortTransaction", Right: Authenticated, Scope: OfOwn, Class: Queries, Partial: true, Transaction: TxIgnored},
+		{ID: "commitTransaction", Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
+		{ID: "abortTransaction", Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
 	}},
 	// Graphs
 	{fabricData, []Spec{
-		{ID: "listGraphs", Right: Read, Scope: OfContent, Partial: true},
+		{ID: "listGraphs", Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "createGraph", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
-		{ID: "getGraph", Right: Read, Scope: OfContent, Partial: true},
+		{ID: "getGraph", Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "dropGraph", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
-		{ID: "listVertexCollections", Right: Read, Scope: OfContent, Partial: true},
+		{ID: "listVertexCollections", Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "addVertexCollection", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "removeVertexCollection", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
-		{ID: "listEdgeCollections", Right: Read, Scope: OfContent, Partial: true},
+		{ID: "listEdgeCollections", Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "addEdgeDefinition", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "replaceEdgeDefinition", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "removeEdgeDefinition", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
-		{ID: "insertVertex", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "getVertex", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "updateVertex", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "replaceVertex", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "removeVertex", Right: Write, Scope: OfContent, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
-		{ID: "insertEdge", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "getEdge", Right: Read, Scope: OfCollection, Class: Reads, Partial: true, Transaction: TxJoined},
-		{ID: "updateEdge", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "replaceEdge", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Transaction: TxJoined},
-		{ID: "removeEdge", Right: Write, Scope: OfCollection, Class: Writes, Partial: true, Removes: true, Transaction: TxJoined},
+		{ID: "insertVertex", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "getVertex", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "updateVertex", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "replaceVertex", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "removeVertex", Right: Write, Scope: OfContent, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
+		{ID: "insertEdge", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "getEdge", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "updateEdge", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "replaceEdge", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "removeEdge", Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
 	}},
 	// Batches and asynchronous jobs
 	{noFabric, []Spec{
-		{ID: "runBatch", Right: Authenticated, Scope: OfContent, Class: Queries, Partial: true, Unmetered: true, Transaction: TxIgnored},
+		{ID: "runBatch", Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Unmetered: true, Transaction: TxIgnored},
 		{ID: "listDoneJobs", Right: Authenticated, Scope: OfOwn, Unmetered: true},
 		{ID: "listPendingJobs", Right: Authenticated, Scope: OfOwn, Unmetered: true},
 		{ID: "getJob", Right: Authenticated, Scope: OfOwn, Unmetered: true},
@@ -336,13 +338,13 @@ var groups = []group{
 	}},
 	// Streams
 	{fabricData, []Spec{
-		{ID: "listStreams", Right: Read, Scope: OfContent, Partial: true},
+		{ID: "listStreams", Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "createStream", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "getStream", Right: Read, Scope: OfCollection},
 		{ID: "keepStream", Right: Admin, Scope: OfCollection, Audit: AuditAlways}, // sets retention and compaction
 		{ID: "dropStream", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "publishMessage", Right: Write, Scope: OfCollection, Class: Writes, Publishes: true, Transaction: TxJoined},
-		{ID: "publishMessages", Right: Write, Scope: OfCollection, Class: Writes, Publishes: true, Transaction: TxJoined},
+		{ID: "publishMessage", Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined},
+		{ID: "publishMessages", Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined},
 		{ID: "readMessages", Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "nameSubscriptions", Right: Read, Scope: OfCollection},
 		{ID: "listSubscriptions", Right: Read, Scope: OfCollection},
@@ -351,14 +353,14 @@ var groups = []group{
 		{ID: "clearBacklog", Right: Read, Scope: OfCollection},
 		{ID: "clearBacklogs", Right: Read, Scope: OfContent},
 		{ID: "pullMessages", Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "acknowledgeMessages", Right: Read, Scope: OfCollection, Class: Writes, Removes: true, Transaction: TxJoined},
+		{ID: "acknowledgeMessages", Right: Read, Scope: OfCollection, Class: Writes, FreesStorage: true, Transaction: TxJoined},
 		{ID: "extendLease", Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "removeSubscription", Right: Read, Scope: OfCollection},
 		{ID: "removeSubscriptions", Right: Read, Scope: OfContent},
-		{ID: "listGuests", Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "sayInRoom", Right: Write, Scope: OfCollection, Class: Writes, Publishes: true},
+		{ID: "listGuests", Right: Read, Scope: OfCollection, Class: Reads}, // the clients in a room (presence channel)
+		{ID: "sayInRoom", Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true},
 		{ID: "enterRoom", Right: Read, Scope: OfCollection, Class: Streams, FeedTicket: TicketOfFabric},
-		{ID: "publishBySocket", Right: Write, Scope: OfCollection, Class: Streams, Publishes: true},
+		{ID: "publishBySocket", Right: Write, Scope: OfCollection, Class: Streams, PublishOnly: true},
 		{ID: "consumeBySocket", Right: Read, Scope: OfCollection, Class: Streams},
 		{ID: "readBySocket", Right: Read, Scope: OfCollection, Class: Streams, FeedTicket: TicketOfFabric},
 	}},
@@ -367,7 +369,7 @@ var groups = []group{
 		{ID: "getMesh", Right: Authenticated, Scope: OfFabric, Diagnostic: true},
 		{ID: "followMesh", Right: Authenticated, Scope: OfFabric, Class: Streams, Diagnostic: true},
 		{ID: "getSelf", Right: Authenticated, Scope: OfFabric, Diagnostic: true},
-		{ID: "getTree", Right: Authenticated, Scope: OfFabric, Diagnostic: true},
+		{ID: "getTree", Right: Authenticated, Scope: OfFabric, Diagnostic: true}, // the replication tree of a location
 		{ID: "listEvents", Right: Authenticated, Scope: OfFabric, Diagnostic: true},
 		{ID: "getHistory", Right: Authenticated, Scope: OfFabric, Diagnostic: true},
 		{ID: "getDigest", Right: Read, Scope: OfFabric, Class: Queries},

@@ -82,14 +82,14 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err := cmp.Or(err, d.CheckLocations()); err != nil {
 		return Info{}, err
 	}
-	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.Compute.Rand))
-	if err == nil && abandoned != "" {
+	abandonedStream, err := d.InheritFrom(previous, plan, partition.NewID(p.service.Compute.Rand))
+	if err == nil && abandonedStream != "" {
 		err = pipelinerunner.CheckDrop(c.Fabric, previous)
 	}
 	if err != nil {
 		return Info{}, err
 	}
-	warnings, err := p.checkStateLoss(c, &r, previous, plan, abandoned != "")
+	warnings, err := p.checkStateLoss(c, &r, previous, plan, abandonedStream != "")
 	if err != nil {
 		return Info{}, err
 	}
@@ -107,7 +107,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	}
 	c.Observe(receipt.Vector)
 	d.DeclareOutbox(ctx, env)
-	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandoned), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
+	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandonedStream), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
 		return Info{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
@@ -140,7 +140,7 @@ func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field val
 	return p.Get(ctx, c, name)
 }
 
-// checkDeployment is checkPipeline, followed by the checks of the secrets, saved queries and scripts of an active program.
+// checkDeployment runs checkPipeline. For an active program it also checks the secrets, saved queries and scripts.
 func (p Verbs) checkDeployment(ctx context.Context, c *api.Call, r *DeployRequest) (*flow.Plan, error) {
 	plan, err := checkPipeline(c, r)
 	if err == nil && r.Active {
@@ -193,7 +193,7 @@ func replacedPipeline(c *api.Call, name string) (*pipelinerunner.Definition, err
 
 // checkStateLoss refuses a program that drops windows or aggregates if the caller
 // has forbidden that, and returns a warning otherwise.
-func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipelinerunner.Definition, next *flow.Plan, abandoned bool) ([]string, error) {
+func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipelinerunner.Definition, next *flow.Plan, dropsSubscription bool) ([]string, error) {
 	if previous == nil {
 		return nil, nil
 	}
@@ -201,10 +201,10 @@ func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipeliner
 	if err != nil {
 		return nil, nil // a later version of Selvedge wrote the program
 	}
-	if abandoned { // removing the subscription drops all state
+	if dropsSubscription { // removing the subscription drops all state
 		next = nil
 	}
-	lost := old.Lost(next)
+	lost := old.LostStates(next)
 	if len(lost) == 0 {
 		return nil, nil
 	}
@@ -277,11 +277,11 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	if subscribed == "" {
 		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
 	}
-	_, err := api.StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Scope.Subscription(d.Name), pipelinerunner.StartFrom(plan, subscribed), pipelineSpec(d, plan))
+	_, err := api.StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Scope.Subscription(d.Name), pipelinerunner.StartFrom(plan, subscribed), subscriptionSpec(d, plan))
 	return err
 }
 
-func pipelineSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.SubscriptionSpec {
+func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.SubscriptionSpec {
 	return api.SubscriptionSpec{Type: subscriptionTypeFor[plan.Program.Placement], Scope: stream.ScopeGlobal, Pipeline: d.Name}
 }
 

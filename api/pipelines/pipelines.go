@@ -32,8 +32,8 @@ type Verbs struct{ service *api.Service }
 // Of returns the pipeline verbs of a location.
 func Of(s *api.Service) Verbs { return Verbs{s} }
 
-// maxAskRows is the size of the batch that Ask returns.
-const maxAskRows = 10_000
+// maxTableQueryRows is the size of the batch that QueryTable returns.
+const maxTableQueryRows = 10_000
 
 // State describes the state of a pipeline, or of one of its partitions.
 type State = pipelinerunner.Status
@@ -65,7 +65,7 @@ func (p Verbs) Run(ctx context.Context, env compute.Env) {
 	root := p.service.ForRunners(env.Tenant, env.Name, env.Fabric)
 	runner := pipelinerunner.New(pipelinerunner.Config{Env: env, RoundTrip: roundTrip,
 		Subscribe: func(ctx context.Context, d *pipelinerunner.Definition, plan *flow.Plan, from string) error {
-			_, err := api.StreamsOf(p.service).Subscribe(ctx, root.Call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name), from, pipelineSpec(d, plan))
+			_, err := api.StreamsOf(p.service).Subscribe(ctx, root.Call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name), from, subscriptionSpec(d, plan))
 			return err
 		},
 		EnsureTarget: func(ctx context.Context, target *pipeline.Stream) error {
@@ -90,15 +90,15 @@ func findPipeline(c *api.Call, name string) (*pipelinerunner.Definition, error) 
 	if d == nil {
 		return nil, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
 	}
-	if here := c.Fabric.Scope.Region; here != "" && !d.Scope.Includes(c.Fabric) {
-		return nil, api.Fail(api.WrongScope, "the pipeline %s does not run in region %s", errcode.Quote(name), here)
+	if regionName := c.Fabric.Scope.Region; regionName != "" && !d.Scope.Includes(c.Fabric) {
+		return nil, api.Fail(api.WrongScope, "the pipeline %s does not run in region %s", errcode.Quote(name), regionName)
 	}
 	return d, nil
 }
 
 // List returns the pipelines of the fabric that the caller may read, sorted by name.
 func (p Verbs) List(_ context.Context, c *api.Call) ([]Info, error) {
-	all, err := pipelinerunner.Defined(c.Fabric)
+	all, err := pipelinerunner.ListInherited(c.Fabric)
 	if err != nil {
 		return nil, api.AsError(err)
 	}
@@ -183,8 +183,8 @@ func pipelineSubscription(c *api.Call, name, subscribed string) (*partition.Subs
 	return partition.Lookup(stream.NewLog(c.Fabric, subscribed, ""), name)
 }
 
-// Ask queries a table of a pipeline (pipeline.Program.Ask) with the rights of the caller. Each row is an array of the columns.
-func (p Verbs) Ask(ctx context.Context, c *api.Call, name, text string) (api.Batch, error) {
+// QueryTable queries a table of a pipeline (pipeline.Program.Ask) with the rights of the caller. Each row is an array of the columns.
+func (p Verbs) QueryTable(ctx context.Context, c *api.Call, name, text string) (api.Batch, error) {
 	d, err := findPipeline(c, name)
 	if err != nil {
 		return api.Batch{}, err
@@ -193,11 +193,11 @@ func (p Verbs) Ask(ctx context.Context, c *api.Call, name, text string) (api.Bat
 	if err != nil {
 		return api.Batch{}, api.Fail(api.PipelineInvalid, "%v", err)
 	}
-	query, table, err := program.Ask(text)
+	query, table, err := program.TranslateAdHoc(text)
 	if err != nil {
 		return api.Batch{}, api.Fail(api.QueryParse, "%v", err)
 	}
-	return p.service.Query(ctx, c, &api.QueryRequest{Text: query, Bind: value.Object(value.Member{Name: "@table", Value: value.String(table.Target)}), BatchSize: maxAskRows})
+	return p.service.Query(ctx, c, &api.QueryRequest{Text: query, Bind: value.Object(value.Member{Name: "@table", Value: value.String(table.Target)}), BatchSize: maxTableQueryRows})
 }
 
 // Drop removes a pipeline. Its output and its stream of faults stay.

@@ -17,8 +17,8 @@ import (
 // The result of a dry run of a program, and its parts.
 type (
 	Trial      = pipelinerunner.Trial
-	TriedRow   = pipelinerunner.TriedRow
-	TriedFault = pipelinerunner.TriedFault
+	TriedRow   = pipelinerunner.TrialRow
+	TriedFault = pipelinerunner.TrialFault
 )
 
 // Limits of trials.
@@ -27,8 +27,9 @@ const (
 	pipelineTrialTimeout = 20 * time.Second
 )
 
-// Try runs a program for messages, and then lets the time pass until its windows close. Without messages it only checks the program.
-// Joins look in documents, an object by table and key, before they look in the fabric. The caller needs the rights of a deployment.
+// Try is a dry run: it feeds messages to a program, then advances time until its windows close. Without messages it only checks
+// the program. Joins consult documents, a JSON object keyed by table and then by key, before the fabric. The caller needs the
+// rights of a deployment.
 func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api.StreamMessage, documents value.Value) (Trial, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return Trial{}, err
@@ -47,7 +48,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 		if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
 			return Trial{}, api.Fail(api.BadParameter, "%s is of the system", errcode.Quote(name))
 		}
-		if _, err := scope.Locate(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 {
+		if _, err := scope.IsInParent(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 {
 			return Trial{}, err
 		}
 	}
@@ -58,7 +59,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	}
 	ctx, cancel := context.WithTimeout(ctx, pipelineTrialTimeout)
 	defer cancel()
-	parent, err := scope.Definitions(c.Fabric)
+	parent, err := scope.DefiningFabric(c.Fabric)
 	if err != nil {
 		return Trial{}, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// checkRequest asks a region whether its documents satisfy the new constraints of a collection.
 type checkRequest struct {
 	Collection  string
 	Declaration *fabric.Declaration
@@ -36,7 +37,7 @@ func (d *Definitions) Check(ctx context.Context, parent Parent, coll *fabric.Col
 		return nil
 	}
 	defer deadline.Suspend(ctx)()
-	for _, r := range d.ask(ctx, parent, []*fabric.Collection{coll}, methodCheck, request) {
+	for _, r := range d.callRegions(ctx, parent, []*fabric.Collection{coll}, methodCheck, request) {
 		var refused refusal
 		if r.err == nil {
 			r.err = json.Unmarshal(r.body, &refused)
@@ -73,7 +74,7 @@ func newCounters(coll *fabric.Collection, declarations map[string]value.Value) m
 	return out
 }
 
-func (d *Definitions) answerCheck(ctx context.Context, in regional.Inbound) ([]byte, error) {
+func (d *Definitions) handleCheck(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	var request checkRequest
 	if err := json.Unmarshal(in.Body, &request); err != nil {
 		return nil, err
@@ -103,7 +104,7 @@ func (r *checkRequest) checkPromises(ctx context.Context, in regional.Inbound) (
 		in.Region, strings.Join(names, ", "))}, nil
 }
 
-// checkCounters prepares each declaration and discards it.
+// checkCounters validates each new bounded counter by preparing its schema change without committing it.
 func (r *checkRequest) checkCounters(in regional.Inbound, wallMs int64) (refusal, error) {
 	for _, field := range slices.Sorted(maps.Keys(r.Counters)) {
 		shape, err := value.Parse([]byte(r.Counters[field]), value.DefaultLimits)

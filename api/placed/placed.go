@@ -20,8 +20,8 @@ import (
 const (
 	methodCheck = "definition-check"
 	methodState = "definition-state"
-	// maxCalls bounds the regions that one request asks at a time.
-	maxCalls = 32
+	// maxConcurrentCalls bounds the regions that one request asks at a time.
+	maxConcurrentCalls = 32
 	// describeTimeout is how long a description waits for regions. One that has not answered counts as pending.
 	describeTimeout = 2 * time.Second
 )
@@ -36,8 +36,8 @@ type Definitions struct {
 func New(directory regional.Directory, clock env.Clock) *Definitions {
 	d := &Definitions{directory, clock}
 	if directory != nil {
-		directory.Handle(methodCheck, d.answerCheck)
-		directory.Handle(methodState, answerState)
+		directory.Handle(methodCheck, d.handleCheck)
+		directory.Handle(methodState, handleState)
 	}
 	return d
 }
@@ -51,8 +51,8 @@ type reply struct {
 	err    error
 }
 
-// ask calls every region that has one of the collections, and returns the replies in order of region.
-func (d *Definitions) ask(ctx context.Context, parent Parent, collections []*fabric.Collection, method string, request any) (replies []reply) {
+// callRegions calls every region that has one of the collections, and returns the replies in order of region.
+func (d *Definitions) callRegions(ctx context.Context, parent Parent, collections []*fabric.Collection, method string, request any) (replies []reply) {
 	if d.directory == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (d *Definitions) ask(ctx context.Context, parent Parent, collections []*fab
 	}
 	body, _ := json.Marshal(request) // requests have only strings and numbers
 	var calls sync.WaitGroup
-	slots := make(chan struct{}, maxCalls)
+	slots := make(chan struct{}, maxConcurrentCalls)
 	for i := range replies {
 		r := &replies[i]
 		slots <- struct{}{}

@@ -16,7 +16,7 @@ import (
 // State is the state of a placed collection over all its regions.
 type State struct {
 	Promises map[string]Promise
-	Building map[string]bool // the indexes that some region has not reported as filled
+	Building map[string]bool // the indexes that some region has not reported as built
 }
 
 // Promise is the state of a promise over all regions. Without any region it is not active.
@@ -28,23 +28,23 @@ type Promise struct {
 }
 
 type stateRequest struct {
-	Keys []string // of schema documents
-	Wait bool     // for the activation
+	Keys []string // the keys of the collections' schema documents
+	Wait bool     // wait until the promises are active
 }
 
 // regionState is one collection in one region.
 type regionState struct {
 	Promises map[string]regionPromise
-	Filled   map[string]bool // by index
+	Filled   map[string]bool // whether each index is built, by name
 }
 
 type regionPromise struct {
-	Number         uint64 // of the declaration
+	Number         uint64 // the number of the declaration that made the promise
 	Active, Broken bool
 	Since          int64
 }
 
-func answerState(ctx context.Context, in regional.Inbound) ([]byte, error) {
+func handleState(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	var request stateRequest
 	if err := json.Unmarshal(in.Body, &request); err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func answerState(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	return json.Marshal(states)
 }
 
-// states returns nil for a region that did not answer.
+// states decodes the reply. It returns nil for a region that did not answer.
 func (r reply) states() (states map[string]regionState) {
 	if r.err != nil || json.Unmarshal(r.body, &states) != nil {
 		return nil
@@ -88,7 +88,7 @@ func (d *Definitions) Describe(ctx context.Context, parent Parent, collections [
 		request.Keys = append(request.Keys, coll.Key())
 		out[coll.Name] = State{map[string]Promise{}, map[string]bool{}}
 	}
-	for _, r := range d.ask(ctx, parent, collections, methodState, request) {
+	for _, r := range d.callRegions(ctx, parent, collections, methodState, request) {
 		states := r.states()
 		for _, coll := range collections {
 			if coll.Placement.Includes(r.region) {
@@ -101,20 +101,20 @@ func (d *Definitions) Describe(ctx context.Context, parent Parent, collections [
 
 func (s State) add(coll *fabric.Collection, region string, state regionState) {
 	for _, name := range coll.Promises.Names() {
-		all, one := s.Promises[name], state.Promises[name]
-		if one.Number != coll.Promises.Numbers[name] {
-			one = regionPromise{} // the region has another declaration
+		combined, inRegion := s.Promises[name], state.Promises[name]
+		if inRegion.Number != coll.Promises.Numbers[name] {
+			inRegion = regionPromise{} // the region has another declaration
 		}
-		if !one.Active {
-			all.PendingIn = append(all.PendingIn, region)
+		if !inRegion.Active {
+			combined.PendingIn = append(combined.PendingIn, region)
 		}
-		if one.Broken {
-			all.BrokenIn = append(all.BrokenIn, region)
+		if inRegion.Broken {
+			combined.BrokenIn = append(combined.BrokenIn, region)
 		}
-		if all.Active, all.Since = all.PendingIn == nil, max(all.Since, one.Since); !all.Active {
-			all.Since = 0
+		if combined.Active, combined.Since = combined.PendingIn == nil, max(combined.Since, inRegion.Since); !combined.Active {
+			combined.Since = 0
 		}
-		s.Promises[name] = all
+		s.Promises[name] = combined
 	}
 	for _, x := range coll.Indexes {
 		s.Building[x.Name] = s.Building[x.Name] || !state.Filled[x.Name]
@@ -127,14 +127,14 @@ func (d *Definitions) AwaitActive(ctx context.Context, parent Parent, coll *fabr
 		return
 	}
 	defer deadline.Suspend(ctx)()
-	d.ask(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}, Wait: true})
+	d.callRegions(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}, Wait: true})
 }
 
-// AwaitIndex waits while a reachable region is filling an index. It reports whether all regions have filled it.
+// AwaitIndex waits while a reachable region is building an index. It reports whether all regions have built it.
 func (d *Definitions) AwaitIndex(ctx context.Context, parent Parent, coll *fabric.Collection, index string) bool {
 	defer deadline.Suspend(ctx)()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		replies := d.ask(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}})
+		replies := d.callRegions(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}})
 		replies = slices.DeleteFunc(replies, func(r reply) bool { return r.states()[coll.Key()].Filled[index] })
 		filling := slices.ContainsFunc(replies, func(r reply) bool {
 			_, exists := r.states()[coll.Key()].Filled[index]

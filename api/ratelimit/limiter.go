@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	requestBurst = time.Second      // the bucket of requests holds the allowance of this time
-	timeBurst    = 10 * time.Second // likewise that of query time, which comes in larger pieces
+	requestBurst = time.Second      // the request bucket holds the allowance for this duration
+	timeBurst    = 10 * time.Second // the same for the query-time bucket, which is charged in larger amounts
 
-	shards        = 64
-	keptPerShard  = 1024 // accounts with nothing open that survive a sweep
-	minSweepCount = 16
+	shards          = 64
+	maxIdlePerShard = 1024 // accounts with nothing open that survive a sweep
+	minSweepCount   = 16
 )
 
 // Key names an end user or a public function.
@@ -48,16 +48,16 @@ type shard struct {
 
 // Account is the usage of one key. Its shard's lock guards it.
 type Account struct {
-	limiter      *Limiter
-	shard        *shard
-	limits       Limits
-	requestsFull time.Duration
-	timeFull     time.Duration
-	permits      int // not released yet
-	streams      int // those of them that count as streams
+	limiter        *Limiter
+	shard          *shard
+	limits         Limits
+	requestsFullAt time.Duration // when the request bucket is full again
+	timeFullAt     time.Duration // when the query-time bucket is full again
+	permits        int           // permits that are not released yet
+	streams        int           // those of them that count as streams
 }
 
-// Use specifies the limits that something counts against.
+// Use is a set of flags that says which limits a call of Admit counts against.
 type Use uint8
 
 // The uses. They can be combined.
@@ -117,31 +117,31 @@ func (a *Account) SetLimits(limits Limits) {
 
 func (a *Account) setLimits(limits Limits) {
 	if a.limits != limits { // a raised limit must end a wait that the old one has caused
-		a.limits, a.requestsFull, a.timeFull = limits, 0, 0
+		a.limits, a.requestsFullAt, a.timeFullAt = limits, 0, 0
 	}
 }
 
 func (a *Account) takeRequest(now time.Duration) error {
-	if wait := a.timeFull - now - timeBurst; wait > 0 {
+	if wait := a.timeFullAt - now - timeBurst; wait > 0 {
 		return a.refuse(timeLimit, wait)
 	}
 	if rate := a.limits.RequestsPerSecond; rate > 0 {
-		full := max(a.requestsFull, now) + time.Second/time.Duration(rate)
+		full := max(a.requestsFullAt, now) + time.Second/time.Duration(rate)
 		if wait := full - now - requestBurst; wait > 0 {
 			return a.refuse(requestsLimit, wait)
 		}
-		a.requestsFull = full
+		a.requestsFullAt = full
 	}
 	return nil
 }
 
 func (a *Account) refuse(limit int, wait time.Duration) error {
 	a.limiter.refused[limit].Add(1)
-	most := int64(a.limits.values()[limit])
-	return &metering.LimitError{Limit: Names[limit], Used: most, Max: most, Unit: units[limit], RetryAfter: wait}
+	allowed := int64(a.limits.values()[limit])
+	return &metering.LimitError{Limit: Names[limit], Used: allowed, Max: allowed, Unit: units[limit], RetryAfter: wait}
 }
 
-// Refused returns how often each of Names has refused something.
+// Refused returns the number of refusals by each limit, in the order of Names.
 func (l *Limiter) Refused() (counts [len(Names)]uint64) {
 	for i := range counts {
 		counts[i] = l.refused[i].Load()
@@ -172,8 +172,8 @@ func (a *Account) Charge(work time.Duration) (wait time.Duration) {
 		return 0
 	}
 	now := a.limiter.now()
-	a.timeFull = max(a.timeFull, now) + work*1000/time.Duration(millis)
-	return max(a.timeFull-now-timeBurst, 0)
+	a.timeFullAt = max(a.timeFullAt, now) + work*1000/time.Duration(millis)
+	return max(a.timeFullAt-now-timeBurst, 0)
 }
 
 // CheckDebt fails with *metering.LimitError if the account has overdrawn its query time by a whole bucket. A query that is slowed down never
@@ -181,13 +181,13 @@ func (a *Account) Charge(work time.Duration) (wait time.Duration) {
 func (a *Account) CheckDebt() error {
 	a.shard.mu.Lock()
 	defer a.shard.mu.Unlock()
-	if wait := a.timeFull - a.limiter.now() - timeBurst; wait > timeBurst {
+	if wait := a.timeFullAt - a.limiter.now() - timeBurst; wait > timeBurst {
 		return a.refuse(timeLimit, wait)
 	}
 	return nil
 }
 
-// CheckStreams fails with *metering.LimitError if forced uses have taken the account beyond its streams.
+// CheckStreams fails with *metering.LimitError if Forced uses have taken the account beyond its limit of streams.
 func (a *Account) CheckStreams() error {
 	a.shard.mu.Lock()
 	defer a.shard.mu.Unlock()
@@ -197,7 +197,7 @@ func (a *Account) CheckStreams() error {
 	return nil
 }
 
-func (a *Account) fullAt() time.Duration { return max(a.requestsFull, a.timeFull) }
+func (a *Account) fullAt() time.Duration { return max(a.requestsFullAt, a.timeFullAt) }
 
 // sweep forgets accounts. It runs when their number has doubled, so its cost per account is bounded.
 func (s *shard) sweep(now time.Duration) {
@@ -206,7 +206,7 @@ func (s *shard) sweep(now time.Duration) {
 		full time.Duration
 	}
 	var debtors []debtor
-	kept := map[uint64]*Account{} // a map never shrinks
+	kept := map[uint64]*Account{} // copied, because a Go map never shrinks
 	for hash, a := range s.accounts {
 		if a.permits > 0 {
 			kept[hash] = a
@@ -215,7 +215,7 @@ func (s *shard) sweep(now time.Duration) {
 		}
 	}
 	slices.SortFunc(debtors, func(a, b debtor) int { return cmp.Compare(b.full, a.full) })
-	for _, d := range debtors[:min(len(debtors), keptPerShard)] {
+	for _, d := range debtors[:min(len(debtors), maxIdlePerShard)] {
 		kept[d.hash] = s.accounts[d.hash]
 	}
 	s.accounts, s.sweepAt = kept, max(2*len(kept), minSweepCount)

@@ -94,11 +94,11 @@ func TestFloodOfSubjects(t *testing.T) {
 	}
 	visit(ann)
 	visit(ann)
-	for i := range 3 * shards * keptPerShard {
+	for i := range 3 * shards * maxIdlePerShard {
 		visit(Key{Name: strconv.Itoa(i)})
 	}
 	for i := range l.shards {
-		if n := len(l.shards[i].accounts); n > 2*keptPerShard {
+		if n := len(l.shards[i].accounts); n > 2*maxIdlePerShard {
 			t.Fatalf("%d accounts in a shard", n)
 		}
 	}
@@ -118,7 +118,7 @@ func TestStoredLimits(t *testing.T) {
 		if err := here.Put(t.Context(), f, want); err != nil {
 			t.Fatal(err)
 		}
-		now += settingsLife
+		now += settingsTTL
 		for _, l := range []*Limiter{here, there} {
 			if got, err := l.Cached(t.Context(), f); got != want || err != nil {
 				t.Errorf("%v, %v, want %v", got, err, want)

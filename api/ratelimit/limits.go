@@ -98,24 +98,24 @@ func (l *Limiter) Put(ctx context.Context, f *fabric.Fabric, limits Limits) erro
 	return err
 }
 
-// settingsLife is how long a change that another machine or location has made can go unnoticed.
-const settingsLife = time.Second
+// settingsTTL is how long a change that another machine or location has made can go unnoticed.
+const settingsTTL = time.Second
 
 // settings caches the limits of fabrics. It is replaced as a whole, which also forgets dropped fabrics.
 type settings struct {
-	until        time.Duration
+	expiresAt    time.Duration
 	byCollection sync.Map // Limits by *fabric.Collection, which does not keep its fabric in memory
 }
 
-// Cached is Read for the request path.
+// Cached is like Read, but caches the result for settingsTTL. The request path uses it.
 func (l *Limiter) Cached(ctx context.Context, f *fabric.Fabric) (Limits, error) {
 	collection, exists := f.Collection(reserved.EndUsers)
 	if !exists {
 		return Limits{}, nil
 	}
 	s := l.settings.Load()
-	if now := l.now(); s == nil || now >= s.until {
-		s = &settings{until: now + settingsLife}
+	if now := l.now(); s == nil || now >= s.expiresAt {
+		s = &settings{expiresAt: now + settingsTTL}
 		l.settings.Store(s)
 	}
 	if cached, ok := s.byCollection.Load(collection); ok {

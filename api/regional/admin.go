@@ -17,7 +17,7 @@ type Admin interface {
 	Drop(context.Context, Ref) error
 }
 
-// Change has settings of a region. Nil leaves one as it is.
+// Change holds new settings of a region. A nil field leaves its setting unchanged.
 type Change struct {
 	Locations []string       `json:"locations"`
 	Outside   *region.Policy `json:"outside"` // what outsiders may read
@@ -66,7 +66,7 @@ func NotFound(r Ref) error {
 	return errcode.Fail(errcode.RegionNotFound, "%s in fabric %q", errcode.Quote(r.Region), r.Fabric)
 }
 
-// Exists is the error for the creation of a region that its parent has.
+// Exists returns the error for an attempt to create a region that already exists.
 func Exists(r Ref) error {
 	return errcode.Fail(errcode.RegionExists, "%q in fabric %q", r.Region, r.Fabric)
 }

@@ -23,9 +23,9 @@ type Info struct {
 // Inbound is a call that has arrived at a member.
 type Inbound struct {
 	Ref
-	Fabric   *fabric.Fabric // of the region
+	Fabric   *fabric.Fabric // the region's own fabric
 	From     string         // the calling location
-	Outsider bool           // that location is no member
+	Outsider bool           // the calling location is not a member of the region
 	Body     []byte
 }
 

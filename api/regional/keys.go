@@ -15,11 +15,11 @@ func WholeKey(p *region.Placement, key string) string {
 }
 
 // completeKey adds the region prefix to a key. If that fails it returns the key unchanged, and the fabric refuses it later.
-func completeKey(p *region.Placement, here, key string, doc value.Value) string {
+func completeKey(p *region.Placement, localRegion, key string, doc value.Value) string {
 	if key == "" {
 		return "" // the fabric generates it, or takes that of the document
 	}
-	whole, err := p.Key(here, key, doc)
+	whole, err := p.Key(localRegion, key, doc)
 	if _, bad := p.RegionOfKey(whole); err != nil || bad != nil {
 		return key
 	}
@@ -57,13 +57,14 @@ func (k Keys) AllStored(keys []string) []string {
 	return whole
 }
 
-// Written completes the key of a write and the _key of its document, so that all later steps name the same row.
+// Written adds the region prefix to the key of a write and to the _key of its document, so that all later steps name the same
+// row. creates says that the write can create the row.
 func (k Keys) Written(key string, doc value.Value, creates bool) (string, value.Value) {
 	if k.placement == nil || !creates && k.placement.ShardBy != region.KeyField {
 		return key, doc
 	}
-	if named, _ := doc.Get(region.KeyField); named.Kind() == value.KindString {
-		if whole := completeKey(k.placement, k.region, named.Str(), doc); whole != named.Str() {
+	if docKey, _ := doc.Get(region.KeyField); docKey.Kind() == value.KindString {
+		if whole := completeKey(k.placement, k.region, docKey.Str(), doc); whole != docKey.Str() {
 			doc = doc.With(region.KeyField, value.String(whole))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // Resolver finds the regions that the rows of one request belong to.
 type Resolver struct {
 	Regions  []Info
-	Location string // that has received the request from the client
+	Location string // the location that received the request from the client
 	Named    string // the region that the request names, or ""
 	// Placement returns the placement of a collection, which is nil for a global one. ok is false if the caller has no such collection.
 	Placement func(collection string) (p *region.Placement, ok bool)
@@ -27,8 +27,8 @@ func (r Resolver) Find(name string) (Info, error) {
 	return Info{}, errcode.Fail(errcode.RegionNotFound, "the fabric has no region %s", errcode.Quote(name))
 }
 
-// Existing returns the region of a stored row.
-func (r Resolver) Existing(p *region.Placement, key string) (string, error) {
+// OfExistingRow returns the region of a stored row.
+func (r Resolver) OfExistingRow(p *region.Placement, key string) (string, error) {
 	name, err := p.RegionOfKey(WholeKey(p, key))
 	if err != nil {
 		return "", errcode.Wrap(errcode.BadKey, err)
@@ -36,13 +36,13 @@ func (r Resolver) Existing(p *region.Placement, key string) (string, error) {
 	return name, r.check(name)
 }
 
-// New returns the region of a new document. The key may be empty.
-func (r Resolver) New(p *region.Placement, key string, doc value.Value) (string, error) {
+// OfNewRow returns the region of a new document. The key may be empty.
+func (r Resolver) OfNewRow(p *region.Placement, key string, doc value.Value) (string, error) {
 	name, err := p.Target(key, doc)
 	if _, present := doc.Get(p.Field()); err != nil && !present && (key == "" || p.Field() != region.KeyField) {
 		return "", missingField(p.Field(), doc)
 	}
-	return r.orHere(p, name, err)
+	return r.checkOrDefault(p, name, err)
 }
 
 func missingField(field string, doc value.Value) error {
@@ -58,18 +58,18 @@ func missingField(field string, doc value.Value) error {
 // OfValue returns the region of a message or a point, from the value of its placing field.
 func (r Resolver) OfValue(p *region.Placement, v value.Value) (string, error) {
 	name, err := p.RegionOfValue(v)
-	return r.orHere(p, name, err)
+	return r.checkOrDefault(p, name, err)
 }
 
-// orHere checks the region that a placement has chosen. If it chose none, the row goes to the named region, or else to one at this location.
-func (r Resolver) orHere(p *region.Placement, name string, err error) (string, error) {
+// checkOrDefault checks the region that a placement has chosen. If it chose none, the row goes to the named region, or else to one at this location.
+func (r Resolver) checkOrDefault(p *region.Placement, name string, err error) (string, error) {
 	if err != nil {
 		return "", errcode.Wrap(errcode.BadDocument, err)
 	}
 	if name = cmp.Or(name, r.Named); name != "" {
 		return name, r.check(name)
 	}
-	if local := r.local(p); len(local) > 0 {
+	if local := r.localRegions(p); len(local) > 0 {
 		return local[0], nil
 	}
 	return "", errcode.Fail(errcode.WrongScope, "the collection keeps rows where they are written, and location %s is in none of its regions (%s)",
@@ -83,8 +83,8 @@ func (r Resolver) check(name string) error {
 	return errcode.Fail(errcode.WrongScope, "the row belongs to region %s, but the request or its transaction is for region %s", name, errcode.Quote(r.Named))
 }
 
-// local returns the regions of Placement.Here that have the location.
-func (r Resolver) local(p *region.Placement) (names []string) {
+// localRegions returns those regions of Placement.Here of which r.Location is a member.
+func (r Resolver) localRegions(p *region.Placement) (names []string) {
 	for _, name := range p.Here {
 		if info, err := r.Find(name); err == nil && slices.Contains(info.Locations, r.Location) {
 			names = append(names, name)
@@ -93,13 +93,13 @@ func (r Resolver) local(p *region.Placement) (names []string) {
 	return names
 }
 
-// Implied returns the region of a request about a whole collection: the named one, or else the only one of Placement.Here that has
-// the location.
-func (r Resolver) Implied(collection string, p *region.Placement) (string, error) {
+// OfCollection returns the region of a request about a whole collection: the one that the request names, or else the only
+// region of Placement.Here of which r.Location is a member.
+func (r Resolver) OfCollection(collection string, p *region.Placement) (string, error) {
 	if r.Named != "" {
 		return r.Named, nil
 	}
-	if local := r.local(p); len(local) == 1 {
+	if local := r.localRegions(p); len(local) == 1 {
 		return local[0], nil
 	}
 	return "", NeedsRegion(collection)
@@ -116,10 +116,10 @@ func NotInRegion(collection, name string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "%s is not stored in region %s, which the request or its transaction is for", errcode.Quote(collection), name)
 }
 
-// Declared returns the region of a transaction, from the collections that the body of its request declares.
-func (r Resolver) Declared(body value.Value) (string, error) {
+// OfTransaction returns the region of a transaction, from the collections that the body of its request declares.
+func (r Resolver) OfTransaction(body value.Value) (string, error) {
 	collections, _ := body.Get("collections")
-	var scope oneScope
+	var scope writeScope
 	for _, mode := range []string{"write", "exclusive", "read"} {
 		list, _ := collections.Get(mode)
 		names := []value.Value{list}
@@ -133,7 +133,7 @@ func (r Resolver) Declared(body value.Value) (string, error) {
 			}
 			name, err := "", error(nil)
 			if p != nil {
-				name, err = r.Implied(collection.Str(), p)
+				name, err = r.OfCollection(collection.Str(), p)
 			}
 			if err = cmp.Or(err, scope.add(r.Named, name, collection.Str())); err != nil {
 				return "", err
@@ -143,10 +143,10 @@ func (r Resolver) Declared(body value.Value) (string, error) {
 	return cmp.Or(scope.region, r.Named), nil
 }
 
-// Batch returns the region of an atomic batch, or "" for the parent. It leaves malformed operations to the verb.
-func (r Resolver) Batch(body value.Value) (string, error) {
+// OfBatch returns the region of an atomic batch, or "" for the parent. It leaves malformed operations to the verb.
+func (r Resolver) OfBatch(body value.Value) (string, error) {
 	list, _ := body.Get("operations")
-	var scope oneScope
+	var scope writeScope
 	acked := "" // an acknowledgement has no key, so it follows the other operations
 	for i, op := range list.Items() {
 		kind, collection := textOf(op, "op"), textOf(op, "collection")
@@ -170,7 +170,7 @@ func (r Resolver) Batch(body value.Value) (string, error) {
 		if p == nil || scope.collection != "" {
 			return "", NeedsRegion(acked)
 		}
-		return r.Implied(acked, p)
+		return r.OfCollection(acked, p)
 	}
 	return cmp.Or(scope.region, r.Named), nil
 }
@@ -187,9 +187,9 @@ func (r Resolver) ofOperation(p *region.Placement, kind string, op value.Value) 
 		}
 		return r.OfValue(p, key)
 	case kind == "insert", kind == "upsert", kind == "kvset":
-		return r.New(p, key.Str(), doc)
+		return r.OfNewRow(p, key.Str(), doc)
 	}
-	return r.Existing(p, cmp.Or(key.Str(), textOf(doc, region.KeyField)))
+	return r.OfExistingRow(p, cmp.Or(key.Str(), textOf(doc, region.KeyField)))
 }
 
 func textOf(object value.Value, name string) string {
@@ -197,14 +197,14 @@ func textOf(object value.Value, name string) string {
 	return v.Str()
 }
 
-// oneScope is the one region that a transaction writes ("" for the parent), with the first collection that has decided it.
-type oneScope struct{ region, collection string }
+// writeScope is the one region that a transaction writes ("" for the parent), with the first collection that has decided it.
+type writeScope struct{ region, collection string }
 
-func (s *oneScope) add(named, name, collection string) error {
-	next := oneScope{name, collection}
+func (s *writeScope) add(requested, name, collection string) error {
+	next := writeScope{name, collection}
 	switch {
-	case named != "" && name == "":
-		return NotInRegion(collection, named)
+	case requested != "" && name == "":
+		return NotInRegion(collection, requested)
 	case s.collection == "":
 		*s = next
 	case s.region != name:
@@ -213,7 +213,7 @@ func (s *oneScope) add(named, name, collection string) error {
 	return nil
 }
 
-func (s *oneScope) describe() string {
+func (s *writeScope) describe() string {
 	if s.region == "" {
 		return "the global collection " + errcode.Quote(s.collection)
 	}

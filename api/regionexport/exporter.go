@@ -116,7 +116,7 @@ func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, err
 	return json.Marshal(p)
 }
 
-// Blocked says why the rows of a function or pipeline wait in the outbox of a region, or is empty.
+// Blocked returns the reason why the rows of a function or pipeline are stuck in the outbox of a region, or "".
 func (e *Exporter) Blocked(f *fabric.Fabric, owner export.Owner) string {
 	if sender, ok := e.senders.Load(f); ok {
 		if err := sender.(*export.Sender).Blocked(owner); err != nil {

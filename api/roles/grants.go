@@ -147,7 +147,7 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, subject 
 	if err != nil {
 		return err
 	}
-	if err := v.mayChangeRestriction(c, h, l == ""); err != nil {
+	if err := v.checkRestrictionChange(c, h, l == ""); err != nil {
 		return err
 	}
 	if err := v.requireSubject(c, subject); err != nil {

@@ -112,20 +112,20 @@ func (v Verbs) SetRoles(ctx context.Context, c *api.Call, h api.Holder, roles []
 	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
 		return err
 	}
-	if err := v.mayChangeRestriction(c, h, false); err != nil {
+	if err := v.checkRestrictionChange(c, h, false); err != nil {
 		return err
 	}
 	return errcode.OrNil(v.service.Access().SetRoles(ctx, h, c.FabricName, roles))
 }
 
-// mayChangeRestriction lets only root restrict an unrestricted holder, or make a holder unrestricted. The latter happens when the last grant of a holder
+// checkRestrictionChange lets only root restrict an unrestricted holder, or make a holder unrestricted. The latter happens when the last grant of a holder
 // without roles is cleared.
-func (v Verbs) mayChangeRestriction(c *api.Call, h api.Holder, clears bool) error {
+func (v Verbs) checkRestrictionChange(c *api.Call, h api.Holder, clears bool) error {
 	limited, err := v.service.Access().Limited(h)
 	if err != nil {
 		return api.AsError(err)
 	}
-	_, roles, err := v.service.Access().RolesOf(h, c.FabricName)
+	_, hasRoles, err := v.service.Access().RolesOf(h, c.FabricName)
 	switch {
 	case err != nil:
 		return api.AsError(err)
@@ -133,7 +133,7 @@ func (v Verbs) mayChangeRestriction(c *api.Call, h api.Holder, clears bool) erro
 		return nil
 	case !limited:
 		return api.Fail(api.Forbidden, "%s has no roles yet, and so has all rights in all fabrics: only the user root may restrict it", h)
-	case clears && !roles:
+	case clears && !hasRoles:
 		return api.Fail(api.Forbidden, "%s has only access levels, and would have all rights without them: only the user root may clear one; set another level instead", h)
 	}
 	return nil

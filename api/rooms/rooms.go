@@ -1,4 +1,4 @@
-// Package rooms has the verbs of rooms. Package presence shares their guests between locations.
+// Package rooms has the verbs of rooms (presence channels). Package presence shares their lists of clients between locations.
 package rooms
 
 import (
@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Verbs implements the operations on rooms, which list connected clients and relay messages without storing them. A room belongs to a
-// stream, has its rights, and exists while it has guests, as its clients are called. The rooms of a local stream are local.
+// Verbs implements the operations on rooms, which list their connected clients (guests) and relay messages without storing
+// them. A room belongs to a stream, uses that stream's permissions, and exists while it has guests. The rooms of a local stream
+// are local.
 type Verbs struct{ service *api.Service }
 
 // Of returns the verbs of rooms.
@@ -22,15 +23,15 @@ func Of(s *api.Service) Verbs { return Verbs{s} }
 
 // Limits of rooms, in bytes.
 const (
-	maxRoomName    = 256
-	maxGuestData   = 4 << 10
-	maxRoomMessage = 64 << 10
+	maxRoomNameBytes    = 256
+	maxGuestDataBytes   = 4 << 10
+	maxRoomMessageBytes = 64 << 10
 )
 
 // find checks a right on the stream, and returns the rooms of the fabric and the key of the room.
 func (r Verbs) find(c *api.Call, stream, name string, right policy.Right) (rooms *presence.Rooms, key string, local bool, err error) {
-	if name == "" || len(name) > maxRoomName {
-		return nil, "", false, api.Fail(api.BadParameter, "the name of a room has 1 to %d bytes, this one %d", maxRoomName, len(name))
+	if name == "" || len(name) > maxRoomNameBytes {
+		return nil, "", false, api.Fail(api.BadParameter, "the name of a room has 1 to %d bytes, this one %d", maxRoomNameBytes, len(name))
 	}
 	rooms, local, err = api.StreamsOf(r.service).Rooms(c, stream, right)
 	return rooms, stream + "/" + name, local, err
@@ -45,15 +46,15 @@ func (r Verbs) Guests(c *api.Call, stream, name string) ([]room.Guest, error) {
 	return rooms.Guests(key), nil
 }
 
-// Say sends a message to all guests of a room except the guest from, which may be empty.
-func (r Verbs) Say(c *api.Call, stream, name, from string, message value.Value) error {
+// Broadcast sends a message to all guests of a room except the guest from, which may be empty.
+func (r Verbs) Broadcast(c *api.Call, stream, name, from string, message value.Value) error {
 	rooms, key, local, err := r.find(c, stream, name, policy.Write)
 	if err != nil {
 		return err
 	}
 	text := value.AppendJSON(nil, message)
-	if len(text) > maxRoomMessage {
-		return api.Fail(api.BodyTooLarge, "the message has %d bytes; one to a room has at most %d. Publish longer ones to the stream", len(text), maxRoomMessage)
+	if len(text) > maxRoomMessageBytes {
+		return api.Fail(api.BodyTooLarge, "the message has %d bytes; one to a room has at most %d. Publish longer ones to the stream", len(text), maxRoomMessageBytes)
 	}
 	rooms.Broadcast(key, from, text, local)
 	return nil
@@ -73,7 +74,7 @@ func (r Verbs) Enter(c *api.Call, stream, name string, data value.Value) (Guest,
 	if err != nil {
 		return Guest{}, err
 	}
-	text, err := guestData(data)
+	text, err := encodeGuestData(data)
 	if err != nil {
 		return Guest{}, err
 	}
@@ -81,12 +82,12 @@ func (r Verbs) Enter(c *api.Call, stream, name string, data value.Value) (Guest,
 	return Guest{g}, roomError(err)
 }
 
-// Change replaces the data that others see of a guest.
-func (r Verbs) Change(c *api.Call, stream, name string, g Guest, data value.Value) error {
+// SetGuestData replaces the data that others see of a guest.
+func (r Verbs) SetGuestData(c *api.Call, stream, name string, g Guest, data value.Value) error {
 	if _, _, _, err := r.find(c, stream, name, policy.Write); err != nil {
 		return err
 	}
-	text, err := guestData(data)
+	text, err := encodeGuestData(data)
 	if err != nil {
 		return err
 	}
@@ -99,13 +100,13 @@ func (g Guest) Next(ctx context.Context) ([]byte, error) {
 	return text, roomError(err)
 }
 
-func guestData(data value.Value) (json.RawMessage, error) {
+func encodeGuestData(data value.Value) (json.RawMessage, error) {
 	if data.IsNull() {
 		return nil, nil
 	}
 	text := value.AppendJSON(nil, data)
-	if len(text) > maxGuestData {
-		return nil, api.Fail(api.BodyTooLarge, "the data of a guest has %d bytes; at most %d are possible", len(text), maxGuestData)
+	if len(text) > maxGuestDataBytes {
+		return nil, api.Fail(api.BodyTooLarge, "the data of a guest has %d bytes; at most %d are possible", len(text), maxGuestDataBytes)
 	}
 	return text, nil
 }

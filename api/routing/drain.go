@@ -10,7 +10,7 @@ import (
 // ErrBusy is the error of a Drain that would have to fail a request.
 var ErrBusy = errors.New("the fabric has open transactions, cursors, pulled messages, MQTT wills or long requests")
 
-// Leases is the transactions, cursors and pulled messages that a machine keeps between requests.
+// Leases gives access to the transactions, cursors and pulled messages that a machine keeps between requests.
 type Leases interface {
 	Any(Fabric) bool
 	Drop(Fabric)
@@ -32,7 +32,7 @@ func (t *Table) MarkBusy(f Fabric) (release func()) {
 	return sync.OnceFunc(func() { add(-1) })
 }
 
-func (t *Table) leased(f Fabric) bool {
+func (t *Table) isBusy(f Fabric) bool {
 	t.mu.Lock()
 	marked := t.routes[f] != nil && t.routes[f].busy > 0
 	t.mu.Unlock()
@@ -48,7 +48,7 @@ const (
 // If a request outlasts ctx, or there are leases, a forced Drain ends them. An unforced one then fails with ErrBusy,
 // ends nothing, and releases the held requests. A fabric must have only one Drain at a time.
 func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
-	if !force && t.leased(f) {
+	if !force && t.isBusy(f) {
 		return ErrBusy
 	}
 	t.mu.Lock()
@@ -56,10 +56,10 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	if r.moving == nil {
 		r.moving = make(chan struct{})
 	}
-	endLongLived := r.end
+	endLongLived := r.endLifetime
 	t.mu.Unlock()
-	finished := await(t, r, ctx.Done(), func() bool { return r.short == 0 })
-	if !force && (!finished || t.leased(f)) {
+	finished := await(t, r, ctx.Done(), func() bool { return r.shortVisits == 0 })
+	if !force && (!finished || t.isBusy(f)) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.release(r)
@@ -69,7 +69,7 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	t.abort(r, false)
 	if !t.awaitEmpty(r, closeTimeout) {
 		t.abort(r, true)
-		t.awaitEmpty(r, abortTimeout) // what still runs meets a closed fabric, as at a shutdown
+		t.awaitEmpty(r, abortTimeout) // a request that still runs finds the fabric closed, as at a shutdown
 	}
 	if t.leases != nil {
 		t.leases.Drop(f)
@@ -77,7 +77,7 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	return nil
 }
 
-// abort cuts off either the long-lived visits or the others.
+// abort aborts either the long-lived visits (requests in progress) or the short ones.
 func (t *Table) abort(r *route, longLived bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -104,7 +104,7 @@ func await[T any](t *Table, r *route, giveUp <-chan T, condition func() bool) bo
 			return true
 		}
 		select {
-		case <-r.left:
+		case <-r.visitEnded:
 		case <-giveUp:
 			return false
 		}

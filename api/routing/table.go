@@ -37,7 +37,7 @@ type Config struct {
 	Self  string // the name of this machine, or Owner
 	Clock env.Clock
 	Peers Peers
-	// Sync returns when this machine has all that the location had acknowledged at the call. It is nil on the owner.
+	// Sync waits until this machine has every write that the location acknowledged before the call. It is nil on the owner.
 	Sync func(context.Context) error
 	// Readable opens the followed copy of a fabric if necessary, and reports whether it can answer reads.
 	Readable func(Fabric) bool
@@ -53,18 +53,19 @@ type Table struct {
 	delegated map[string]int // by name, how many tenants have a delegated fabric of that name
 }
 
+// route records which machine runs a fabric, and which requests are using it on this machine (visits).
 type route struct {
-	fabric   Fabric
-	machine  string
-	exists   bool // a request has found the fabric. Routes of other names are not kept, since any client can make them up
-	load     time.Duration
-	visits   map[*Visit]struct{}
-	short    int             // visits that end by themselves
-	busy     int             // see MarkBusy
-	moving   chan struct{}   // non-nil while requests are held; closed to release them
-	left     chan struct{}   // wakes Drain
-	lifetime context.Context // of the long-lived visits
-	end      context.CancelFunc
+	fabric      Fabric
+	machine     string
+	exists      bool // a request has found the fabric. Routes of other names are not kept, since any client can make them up
+	load        time.Duration
+	visits      map[*Visit]struct{}
+	shortVisits int             // visits that end by themselves
+	busy        int             // see MarkBusy
+	moving      chan struct{}   // non-nil while requests are held; closed to release them
+	visitEnded  chan struct{}   // wakes Drain
+	lifetime    context.Context // ends when the long-lived visits must stop
+	endLifetime context.CancelFunc
 }
 
 // NewTable makes a table in which the owner runs every fabric.
@@ -76,8 +77,8 @@ func NewTable(cfg Config) *Table {
 func (t *Table) route(f Fabric) *route {
 	r := t.routes[f]
 	if r == nil {
-		r = &route{fabric: f, visits: map[*Visit]struct{}{}, left: make(chan struct{}, 1)}
-		r.lifetime, r.end = context.WithCancel(context.Background())
+		r = &route{fabric: f, visits: map[*Visit]struct{}{}, visitEnded: make(chan struct{}, 1)}
+		r.lifetime, r.endLifetime = context.WithCancel(context.Background())
 		t.routes[f] = r
 	}
 	return r
@@ -124,7 +125,7 @@ func (t *Table) release(r *route) {
 		r.moving = nil
 	}
 	if r.lifetime.Err() != nil {
-		r.lifetime, r.end = context.WithCancel(context.Background())
+		r.lifetime, r.endLifetime = context.WithCancel(context.Background())
 	}
 	t.prune(r)
 }
@@ -152,7 +153,7 @@ func (t *Table) Runs(tenant, name string) bool {
 // Follower reports whether another machine owns the location. A nil table is that of a location of one machine.
 func (t *Table) Follower() bool { return t != nil && t.cfg.Self != Owner }
 
-// Sync returns when this machine has all that the location had acknowledged at the call. The table may be nil.
+// Sync waits until this machine has every write that the location acknowledged before the call. The table may be nil.
 func (t *Table) Sync(ctx context.Context) error {
 	if t == nil || t.cfg.Sync == nil {
 		return nil

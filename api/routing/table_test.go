@@ -51,7 +51,7 @@ func TestEnterFindsTheMachine(t *testing.T) {
 		table := NewTable(Config{Self: c.self, Readable: func(Fabric) bool { return c.readable }})
 		table.Set(shop, c.runs)
 		var v Visit
-		got := &Elsewhere{c.self}
+		got := &WrongMachineError{c.self}
 		if err := table.Enter(&v, shop, c.need); err != nil && !errors.As(err, &got) || got.Machine != c.want {
 			t.Errorf("%+v: %v", c, err)
 		}

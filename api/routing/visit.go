@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Elsewhere is the error for a request that another machine must run.
-type Elsewhere struct{ Machine string }
+// WrongMachineError is the error for a request that another machine must run.
+type WrongMachineError struct{ Machine string }
 
-func (e *Elsewhere) Error() string {
+func (e *WrongMachineError) Error() string {
 	return "the request belongs to another machine: " + cmp.Or(e.Machine, "the owner")
 }
 
@@ -21,10 +21,10 @@ var ErrMoving = errors.New("the fabric is moving to another machine")
 // Need is what a request needs of its fabric.
 type Need uint8
 
-// The needs.
+// The copies of a fabric that a request can need.
 const (
 	Running  Need = iota // the writable copy
-	Contents             // a followed copy will do
+	Contents             // a followed copy (read replica) is enough
 	Settings             // the owner's copy, running or followed
 )
 
@@ -32,7 +32,7 @@ const (
 type Visit struct {
 	// Abort, unless nil, cuts the request off. It must not block, and is never called after Leave.
 	Abort func()
-	// Machine runs the fabric, and Followed says that this is another machine. Enter sets both.
+	// Machine names the machine that runs the fabric. Followed is true if that is not this machine. Enter sets both.
 	Machine  string
 	Followed bool
 
@@ -42,7 +42,7 @@ type Visit struct {
 	longLived bool
 }
 
-// Enter makes Drain wait for a request until Leave. It fails with ErrMoving or *Elsewhere. Entering again has no effect.
+// Enter makes Drain wait for a request until Leave. It fails with ErrMoving or *WrongMachineError. Entering again has no effect.
 func (t *Table) Enter(v *Visit, f Fabric, need Need) error {
 	if v.route != nil {
 		return nil
@@ -52,7 +52,7 @@ func (t *Table) Enter(v *Visit, f Fabric, need Need) error {
 	}
 	if v.Followed && need == Contents && (t.cfg.Readable == nil || !t.cfg.Readable(f)) {
 		v.Leave()
-		return &Elsewhere{v.Machine}
+		return &WrongMachineError{v.Machine}
 	}
 	return nil
 }
@@ -65,20 +65,20 @@ func (t *Table) register(v *Visit, f Fabric, need Need) error {
 	v.Machine, v.Followed = r.machine, r.machine != t.cfg.Self
 	switch {
 	case need == Settings && t.Follower():
-		return &Elsewhere{Owner}
+		return &WrongMachineError{Owner}
 	case r.moving != nil:
 		return ErrMoving
 	case need == Running && v.Followed:
-		return &Elsewhere{r.machine}
+		return &WrongMachineError{r.machine}
 	}
 	v.table, v.route, v.lifetime, v.longLived = t, r, r.lifetime, false
 	r.visits[v] = struct{}{}
-	r.short++
+	r.shortVisits++
 	return nil
 }
 
-// Linger declares the request long-lived. Drain then ends the returned context instead of waiting for the request to finish.
-func (v *Visit) Linger() context.Context {
+// MarkLongLived declares the request long-lived. Drain then ends the returned context instead of waiting for the request to finish.
+func (v *Visit) MarkLongLived() context.Context {
 	if v.route == nil {
 		return context.Background()
 	}
@@ -92,10 +92,10 @@ func (v *Visit) Linger() context.Context {
 func (v *Visit) endShort() {
 	if !v.longLived {
 		v.longLived = true
-		v.route.short--
+		v.route.shortVisits--
 	}
 	select {
-	case v.route.left <- struct{}{}:
+	case v.route.visitEnded <- struct{}{}:
 	default:
 	}
 }
@@ -141,13 +141,14 @@ func (t *Table) AwaitMove(ctx context.Context, f Fabric) error {
 	}
 }
 
-// Attach begins the visit of a long-lived connection, and waits for that during a move. When lifetime ends, the connection must
-// end and call leave, which may be called more than once. ctx bounds only the wait. The error is *Elsewhere or that of ctx.
+// Attach begins the visit of a long-lived connection, first waiting for any move to finish. When lifetime ends, the connection
+// must end and call leave, which may be called more than once. ctx bounds only the wait. The error is *WrongMachineError or
+// that of ctx.
 func (t *Table) Attach(ctx context.Context, f Fabric) (lifetime context.Context, leave func(), err error) {
 	v := new(Visit)
 	for {
 		if err = t.Enter(v, f, Running); err == nil {
-			return v.Linger(), sync.OnceFunc(v.Leave), nil
+			return v.MarkLongLived(), sync.OnceFunc(v.Leave), nil
 		}
 		if errors.Is(err, ErrMoving) {
 			err = t.AwaitMove(ctx, f)

@@ -42,14 +42,15 @@ type Coordinator struct {
 	TTL            time.Duration // of the client's cursor
 }
 
-// Route says how a query over placed collections runs: unchanged in the region Home, or else by Plan.
+// Route says how a query over placed collections runs: unchanged in the single region Home, or split into parts according to Plan.
 type Route struct {
 	Home string
 	Plan *distribute.Plan
 }
 
-// Route returns nil for a query that names no placed collection. With stay, it chooses a Home only for a query that cannot be split into parts.
-func (c *Coordinator) Route(ctx context.Context, r *query.Request, stay bool) (*Route, error) {
+// Route decides how a query runs. It returns nil for a query that names no placed collection. With preferSplit, it chooses a
+// Home only for a query that cannot be split into parts.
+func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit bool) (*Route, error) {
 	definitions, err := r.Store.Snapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -67,8 +68,8 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, stay bool) (*
 		return nil, queryError(err)
 	}
 	home := c.region(q.Home)
-	mustCut := stay || q.ReadsLocal || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
-	if !q.Writes && (q.Home == "" || mustCut) {
+	mustSplit := preferSplit || q.ReadsLocal || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
+	if !q.Writes && (q.Home == "" || mustSplit) {
 		plan, err := q.Cut()
 		if err == nil {
 			return &Route{Plan: plan}, nil
@@ -82,7 +83,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, stay bool) (*
 	return &Route{Home: q.Home}, nil
 }
 
-// checkRights keeps the text of a forbidden query at this location. Members check again.
+// checkRights refuses a forbidden query before its text is sent to other locations. Members check again.
 func checkRights(r *query.Request, checked *check.Checked) error {
 	if r.Access == nil || r.Options.SkipInaccessible {
 		return nil
@@ -134,9 +135,9 @@ func (route *Route) Explain(ctx context.Context, engine *query.Engine, r query.R
 		}
 		return e, []string{route.Home}, err
 	}
-	asked := route.Plan.Regions()
+	regions := route.Plan.Regions()
 	var text strings.Builder
-	fmt.Fprintf(&text, "regions: %s\n", cmp.Or(strings.Join(asked, ", "), "none"))
+	fmt.Fprintf(&text, "regions: %s\n", cmp.Or(strings.Join(regions, ", "), "none"))
 	for i, part := range route.Plan.Parts {
 		if err := explainPart(ctx, &text, engine, r, i, part); err != nil {
 			return nil, nil, err
@@ -145,9 +146,9 @@ func (route *Route) Explain(ctx context.Context, engine *query.Engine, r query.R
 	r.Part = &query.Part{Checked: route.Plan.Final}
 	e, err := engine.Explain(ctx, r, all)
 	if err == nil {
-		addRegions(e, text.String()+"\nfinal part:\n", asked...)
+		addRegions(e, text.String()+"\nfinal part:\n", regions...)
 	}
-	return e, asked, err
+	return e, regions, err
 }
 
 func addRegions(e *query.Explanation, heading string, names ...string) {

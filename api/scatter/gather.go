@@ -28,14 +28,14 @@ const (
 	closeTimeout = 2 * time.Second
 )
 
-// Gather is the regional parts of a running query. It implements query.Remote, and belongs to the query's goroutine.
+// Gather collects the results of the regional parts of a running query. It implements query.Remote, and belongs to the query's goroutine.
 type Gather struct {
 	directory regional.Directory
 	options   query.Options
-	waited    time.Duration // for the first pages, before the engine began to count
+	waited    time.Duration // the time spent waiting for the first pages, before the engine began to count
 	streams   []*stream
-	merges    []merge // by part
-	omitted   []query.Warning
+	merges    []merge         // by part
+	omitted   []query.Warning // one warning for each region that the result leaves out
 }
 
 // stream is the rows of one part in one region.
@@ -105,7 +105,7 @@ func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 		turn.Pause()
 		defer turn.Resume(ctx)
 	}
-	failures, err := g.firstPages(ctx)
+	failures, err := g.fetchFirstPages(ctx)
 	if err != nil {
 		g.Close()
 		return err
@@ -128,8 +128,9 @@ func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 	return nil
 }
 
-// firstPages returns the errors of the regions that are left out, or the first error that ends the query.
-func (g *Gather) firstPages(ctx context.Context) (failures map[string]*errcode.Error, fatal error) {
+// fetchFirstPages requests the first page of all streams in parallel. It returns the errors of the regions that are left out,
+// or the first error that ends the query.
+func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errcode.Error, fatal error) {
 	ctx, cancel := g.openingContext(ctx)
 	defer cancel()
 	failures = map[string]*errcode.Error{}
@@ -140,7 +141,7 @@ func (g *Gather) firstPages(ctx context.Context) (failures map[string]*errcode.E
 		all.Go(func() {
 			err := s.refusal
 			if err == nil {
-				err = s.accept(g.directory.Call(ctx, s.ref, Method, s.request.encode()))
+				err = s.setPage(g.directory.Call(ctx, s.ref, Method, s.request.encode()))
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -156,7 +157,8 @@ func (g *Gather) firstPages(ctx context.Context) (failures map[string]*errcode.E
 	return failures, fatal
 }
 
-// openingContext keeps a fifth of the time of a partial query for the final part, which a silent region would otherwise use up.
+// openingContext returns the context for the first pages. If partial results are allowed, it reserves a fifth of the remaining
+// time for the final part, which an unresponsive region would otherwise use up.
 func (g *Gather) openingContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok && g.options.Partial {
 		return context.WithTimeout(ctx, deadline.Sub(time.UnixMilli(env.RealClock().WallMs()))/5*4)
@@ -192,7 +194,7 @@ func (r *Request) encode() []byte {
 	return body
 }
 
-func (s *stream) accept(reply []byte, err error) error {
+func (s *stream) setPage(reply []byte, err error) error {
 	if err == nil {
 		s.page, s.items, err = decodePage(reply)
 		s.pageBytes = max(s.pageBytes, len(reply))
@@ -205,7 +207,7 @@ func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
 	return g.merges[part].next(func(s *stream) error {
 		for len(s.items) == 0 && s.page.Cursor != "" {
 			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
-			if err := s.accept(g.directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
+			if err := s.setPage(g.directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
 				return g.clientError(s, err)
 			}
 		}
@@ -219,13 +221,13 @@ func (g *Gather) AddStats(total query.Stats) query.Stats {
 		total.FullCount = new(int64)
 	}
 	for _, s := range g.streams {
-		of := &s.page.Stats
-		total.ScannedFull += of.ScannedFull
-		total.ScannedIndex += of.ScannedIndex
-		total.Filtered += of.Filtered
+		stats := &s.page.Stats
+		total.ScannedFull += stats.ScannedFull
+		total.ScannedIndex += stats.ScannedIndex
+		total.Filtered += stats.Filtered
 		total.PeakMemoryUsage += int64(s.pageBytes)
-		if of.FullCount != nil && s.request.Options.FullCount {
-			*total.FullCount += *of.FullCount
+		if stats.FullCount != nil && s.request.Options.FullCount {
+			*total.FullCount += *stats.FullCount
 		}
 	}
 	total.ExecutionTime += g.waited.Seconds()

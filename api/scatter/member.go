@@ -52,7 +52,7 @@ func DecodeRequest(body []byte) (r *Request, bind value.Value, err error) {
 type Page struct {
 	Rows     []byte `json:"-"`          // JSON, with commas between
 	Cursor   string `json:",omitempty"` // empty on the last page
-	Location string // that has the cursor
+	Location string // the location that holds the cursor
 	Stats    query.Stats
 	Warnings []query.Warning `json:",omitempty"`
 }
@@ -78,21 +78,21 @@ type Member struct {
 	Outsider bool // the reply passes through a location outside the region
 }
 
-func (m *Member) restricted() bool { return m.Outsider && m.Region.Outside != region.Forward }
+func (m *Member) isRestricted() bool { return m.Outsider && m.Region.Outside != region.Forward }
 
 // Admit refuses a request that the policy forbids regardless of its text. It runs for each page, because the policy can change.
 func (m *Member) Admit() error {
 	switch {
-	case !m.restricted() || m.Close:
+	case !m.isRestricted() || m.Close:
 	case m.Region.Outside != region.Aggregates:
 		return errcode.Fail(errcode.OutsideRegion, "region %s lets nothing leave its locations", m.Region.Name)
 	case !m.Aggregates:
-		return m.onlyAggregates("the query needs its rows")
+		return m.aggregatesOnlyError("the query needs its rows")
 	}
 	return nil
 }
 
-func (m *Member) onlyAggregates(reason string) error {
+func (m *Member) aggregatesOnlyError(reason string) error {
 	return errcode.Fail(errcode.OutsideRegion, "region %s lets only COUNT, SUM and AVG leave, grouped by its public fields, and %s", m.Region.Name, reason)
 }
 
@@ -110,34 +110,34 @@ func (m *Member) Prepare(ctx context.Context, r *query.Request) error {
 	if len(checked.Writes) > 0 {
 		return errcode.Fail(errcode.WrongScope, "a query over regions only reads")
 	}
-	if m.restricted() {
+	if m.isRestricted() {
 		if err := distribute.CheckPublic(checked, m.Region.Public); err != nil {
-			return m.onlyAggregates(err.Error())
+			return m.aggregatesOnlyError(err.Error())
 		}
 	}
 	r.Part = &query.Part{Checked: checked, NowMs: m.NowMs}
-	if m.Aggregates || m.restricted() {
+	if m.Aggregates || m.isRestricted() {
 		return queryError(distribute.PartialAggregates(checked))
 	}
 	return nil
 }
 
-const withheld = "the details stay in the region; run the query at a member to see them"
+const redactedMessage = "the details stay in the region; run the query at a member to see them"
 
 // Reply encodes a page or an error. The texts of errors and warnings can quote values, so they leave only where rows may.
 func (m *Member) Reply(p *Page, err error) ([]byte, error) {
 	if err != nil {
 		e := errcode.From(err)
-		if !m.restricted() || e.Code == errcode.OutsideRegion {
+		if !m.isRestricted() || e.Code == errcode.OutsideRegion {
 			return nil, e
 		}
-		redacted := errcode.Fail(e.Code, withheld)
+		redacted := errcode.Fail(e.Code, redactedMessage)
 		redacted.Num = e.Num
 		return nil, redacted
 	}
-	if m.restricted() {
+	if m.isRestricted() {
 		for i := range p.Warnings {
-			p.Warnings[i].Message = withheld
+			p.Warnings[i].Message = redactedMessage
 		}
 	}
 	return p.encode(), nil

@@ -8,14 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// mergeRows is how many rows a merge hands on at a time.
-const mergeRows = 256
+// mergeBatchRows is how many rows a merge hands on at a time.
+const mergeBatchRows = 256
 
 // merge interleaves the streams of a part by their sort keys. Streams with equal keys take turns, so that no cursor waits for long.
 type merge struct {
 	*distribute.Part
-	ready   []*stream // those with rows, by their first one
-	drained []*stream // their next row is unknown
+	ready   []*stream // the streams with buffered rows, sorted by their first row
+	drained []*stream // the streams that need a refill before their next row is known
 }
 
 // next returns no rows at the end. It calls refill only before its first row, so a LIMIT that is satisfied costs no round trip.
@@ -29,7 +29,7 @@ func (m *merge) next(refill func(*stream) error) (out []value.Value, err error) 
 			m.insert(s)
 		}
 	}
-	for len(m.ready) > 0 && len(m.drained) == 0 && len(out) < mergeRows {
+	for len(m.ready) > 0 && len(m.drained) == 0 && len(out) < mergeBatchRows {
 		s, n := m.ready[0], 1
 		if m.ready = slices.Delete(m.ready, 0, 1); len(m.Descending) == 0 {
 			n = len(s.items)

@@ -7,18 +7,15 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// A session token has sections for eight fabrics, whose rows each hold a time
-// for one origin (the number of a location's incarnation). The rows of older
-// fabrics move to a ninth section, the overflow, where the origin of a row is 24
-// bits of its fabric's hash followed by 8 bits of the real origin. When the
-// overflow is full, its oldest rows collapse into one time, the floor, which
-// applies to every fabric. Older versions take the overflow for the section of
-// another fabric.
+// A session token has one section for each of up to eight fabrics. A section is a vector: each row holds a time for one origin.
+// The rows of older fabrics move to a ninth section, the overflow. There the origin of a row is 24 bits of its fabric's hash
+// followed by 8 bits of the real origin. When the overflow is full, its oldest rows collapse into one time, the floor, which
+// applies to every fabric. Older versions treat the overflow as the section of an unrelated fabric.
 const (
-	overflowFabric = math.MaxUint64
-	overflowRows   = 64
-	originBits     = 8
-	floorOrigin    = clock.Origin(1)
+	overflowFabric  = math.MaxUint64
+	maxOverflowRows = 64
+	originBits      = 8
+	floorOrigin     = clock.Origin(1)
 )
 
 // overflowBase is the first origin of a fabric's rows in the overflow.
@@ -63,10 +60,10 @@ func split(all []section, fabric uint64) (own clock.Vector, others []section) {
 
 // collapse replaces the oldest rows with the floor if the overflow is too long.
 func collapse(overflow clock.Vector) clock.Vector {
-	if len(overflow) <= overflowRows {
+	if len(overflow) <= maxOverflowRows {
 		return overflow
 	}
-	overflow, floor := newestRows(overflow, overflowRows-1)
+	overflow, floor := newestRows(overflow, maxOverflowRows-1)
 	overflow.Raise(floorOrigin, floor)
 	return overflow
 }

@@ -32,11 +32,11 @@ const (
 	plainVersion  = 1
 	packedVersion = 2 // the version in which a row takes about 3 bytes in place of 11
 	maxFabrics    = 8
-	maxPlainRows  = 256  // of a section of version 1
-	maxPackedRows = 1024 // of a packed one
+	maxPlainRows  = 256  // per section of a plain token
+	maxPackedRows = 1024 // per section of a packed token
 	maxTokenBytes = 16 << 10
-	// shortRows is how many rows a token has before it drops those that other rows imply, and before it is packed: about 400 characters.
-	shortRows = 24
+	// maxShortRows is the most rows of a short token, about 400 characters. A longer token drops the rows that other rows imply, and is packed.
+	maxShortRows = 24
 )
 
 // section is what a session has seen of one fabric.
@@ -62,7 +62,7 @@ func fabricHash(tenant, name string) uint64 {
 // Others is what a session has seen of the fabrics that a request does not use. The token of the reply carries it on. The zero value is empty.
 type Others struct{ sections []section }
 
-// Parse reads the tokens of a request to one fabric, which commas separate. own is what the session has seen of that fabric.
+// Parse reads the comma-separated tokens of a request to one fabric. own is what the session has seen of that fabric.
 func Parse(text, tenant, name string) (own clock.Vector, others Others, err error) {
 	all, err := parse(text)
 	if err != nil {
@@ -77,7 +77,7 @@ func (o Others) With(token, tenant, name string) Others {
 	if token == "" {
 		return o
 	}
-	added, _ := parse(token) // a location has made it
+	added, _ := parse(token) // a location issued it, so it is valid
 	all := append([]section(nil), o.sections...)
 	for _, item := range added {
 		all = mergeSection(all, item)
@@ -96,9 +96,9 @@ func (o Others) Floor() clock.Time {
 
 // Reply is the state of a session at the end of a request.
 type Reply struct {
-	Tenant, Name string // of the fabric
+	Tenant, Name string // identify the fabric
 	Fabric       *fabric.Fabric
-	Seen         clock.Vector // of that fabric
+	Seen         clock.Vector // what the session has seen of that fabric
 	Others       Others
 	Lost         bool // writes that the session had seen are gone, so even an empty token has to replace the client's
 }
@@ -112,11 +112,11 @@ func Append(dst []byte, r Reply, readsPacked func() bool) []byte {
 	}, readsPacked)
 }
 
-// AppendAt is Append for a core that the caller drives. It does not use Reply.Fabric.
+// AppendAt is like Append, but takes a fabric.Core that the caller drives in place of Reply.Fabric.
 func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.Table, readsPacked func() bool) []byte {
 	var sectionsBuf [maxFabrics + 1]section
 	rows := appendUnstable(nil, core.Stable(), r.Seen)
-	if len(rows) > shortRows {
+	if len(rows) > maxShortRows {
 		frontier := core.Frontier(r.Seen)
 		rows = appendUnstable(rows[:0], core.Stable(), frontier)
 	}
@@ -146,7 +146,7 @@ func Token(tenant, name string, rows clock.Vector) string {
 	return string(appendToken(nil, plainVersion, all))
 }
 
-// appendUnstable appends the rows of what was seen that some location may lack.
+// appendUnstable appends the rows of seen that are ahead of stable, and that some location may therefore lack.
 func appendUnstable(dst, stable, seen clock.Vector) clock.Vector {
 	for i, r := range seen {
 		if r.Time > stable.At(r.Origin) {
@@ -161,7 +161,7 @@ func isLong(all []section) bool {
 	for i := range all {
 		rows += len(all[i].rows)
 	}
-	return rows > shortRows
+	return rows > maxShortRows
 }
 
 // appendToken appends the text of a token: its version, the number of sections, and of each the fabric and the rows.
@@ -187,8 +187,7 @@ func appendToken(dst []byte, version byte, all []section) []byte {
 	return base64.RawURLEncoding.AppendEncode(dst, raw)
 }
 
-// parse reads a token; what it accepts is bounded, as anybody can make
-// one up.
+// parse reads comma-separated tokens and merges them. Tokens are untrusted input, so their number and size are limited.
 func parse(text string) ([]section, error) {
 	if n := strings.Count(text, ",") + 1; n > maxTokens {
 		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %d tokens, at most %d are counted", n, maxTokens)
@@ -209,7 +208,7 @@ func parse(text string) ([]section, error) {
 	return out, nil
 }
 
-// mergeSection adds what was seen of a fabric to the sections of others.
+// mergeSection merges item into the section of the same fabric, or appends it if there is none.
 func mergeSection(all []section, item section) []section {
 	for i := range all {
 		if all[i].fabric == item.fabric {
@@ -250,7 +249,7 @@ func parseToken(text string) ([]section, error) {
 		if raw[0] == packedVersion {
 			out[i].rows = r.Vector()
 		} else {
-			out[i].rows = plainRows(&r)
+			out[i].rows = readPlainRows(&r)
 		}
 		if len(out[i].rows) > maxPackedRows {
 			return bad("too many rows")
@@ -262,8 +261,8 @@ func parseToken(text string) ([]section, error) {
 	return out, nil
 }
 
-// plainRows reads the rows of a section of version 1.
-func plainRows(r *codec.Reader) (rows clock.Vector) {
+// readPlainRows reads the rows of a section of version 1.
+func readPlainRows(r *codec.Reader) (rows clock.Vector) {
 	n := r.Count(2)
 	if n > maxPlainRows {
 		r.Fail("too many rows")

@@ -103,7 +103,7 @@ func TestSessionForgetsNoLocation(t *testing.T) {
 // TestSessionForgetsNoFabric writes to many fabrics in turn. The token covers each write, by its row or by the floor, and stays short.
 func TestSessionForgetsNoFabric(t *testing.T) {
 	t.Parallel()
-	const fabrics = 3 * overflowRows
+	const fabrics = 3 * maxOverflowRows
 	hash := func(i int) uint64 { return fabricHash("demo", strconv.Itoa(i)) }
 	row := func(i int) clock.Row {
 		return clock.Row{Origin: clock.Origin(1 + i%3), Time: clock.TimeOf(int64(1_800_000_000_000 + i))}
@@ -120,7 +120,7 @@ func TestSessionForgetsNoFabric(t *testing.T) {
 	for i := range fabrics {
 		own, others := split(all, hash(i))
 		exact := slices.Equal(own, clock.VectorOf(row(i)))
-		if floor := others[len(others)-1].rows.At(floorOrigin); !exact && (i >= fabrics-overflowRows || floor < row(i).Time) {
+		if floor := others[len(others)-1].rows.At(floorOrigin); !exact && (i >= fabrics-maxOverflowRows || floor < row(i).Time) {
 			t.Errorf("fabric %d has the rows %v and the floor %v, want %v", i, own, floor, row(i))
 		}
 	}

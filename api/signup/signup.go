@@ -47,7 +47,7 @@ type Config struct {
 	Server         string   // HOST:PORT of the mail server
 	User, Password string   // for the mail server; an empty user skips authentication
 	From           string   // address of the sender
-	Domains        []string // of the addresses that may sign up; empty for all
+	Domains        []string // the domains whose addresses may sign up; empty for all
 	// Link returns the URL for the mail, or "" if the person already has an account.
 	Link func(email string) (string, error)
 	// SignIn is the URL at which people with an account sign in.
@@ -60,20 +60,20 @@ type Config struct {
 
 // Mailer sends the sign-up mails. It is safe for concurrent use.
 type Mailer struct {
-	cfg     Config
-	ctx     context.Context
-	stop    context.CancelFunc
-	work    sync.WaitGroup
-	slots   chan struct{}
-	waiting chan struct{}
-	mu      sync.Mutex
-	counts  map[string]int // mails by address and by caller in the hour since began
-	began   time.Duration
+	cfg         Config
+	ctx         context.Context
+	stop        context.CancelFunc
+	work        sync.WaitGroup
+	sendSlots   chan struct{}
+	queueSlots  chan struct{}
+	mu          sync.Mutex
+	counts      map[string]int // mails by address and by caller in the hour since windowStart
+	windowStart time.Duration
 }
 
 // New makes a Mailer. Close ends it.
 func New(cfg Config) *Mailer {
-	m := &Mailer{cfg: cfg, slots: make(chan struct{}, maxConcurrent), waiting: make(chan struct{}, maxQueued), counts: map[string]int{}}
+	m := &Mailer{cfg: cfg, sendSlots: make(chan struct{}, maxConcurrent), queueSlots: make(chan struct{}, maxQueued), counts: map[string]int{}}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	return m
 }
@@ -94,49 +94,49 @@ func Plausible(email string) bool {
 // Request sends a link to an address in the background. It reports nothing, so that callers cannot probe for accounts.
 func (m *Mailer) Request(email, caller string) {
 	email = strings.ToLower(email)
-	if !m.allowed(email) || !m.count("address "+email, "caller "+caller) {
+	if !m.isAllowed(email) || !m.takeQuota("address "+email, "caller "+caller) {
 		return
 	}
 	select {
-	case m.waiting <- struct{}{}:
+	case m.queueSlots <- struct{}{}:
 	default:
-		m.failed(errors.New("too many others wait for the server"))
+		m.logFailure(errors.New("too many others wait for the server"))
 		return
 	}
 	m.work.Go(func() {
-		defer func() { <-m.waiting }()
+		defer func() { <-m.queueSlots }()
 		select {
-		case m.slots <- struct{}{}:
-			defer func() { <-m.slots }()
+		case m.sendSlots <- struct{}{}:
+			defer func() { <-m.sendSlots }()
 		case <-m.ctx.Done():
 			return
 		}
 		ctx, cancel := context.WithTimeout(m.ctx, sendTimeout)
 		defer cancel()
 		if err := m.sendLink(ctx, email); err != nil {
-			m.failed(err)
+			m.logFailure(err)
 		}
 	})
 }
 
-func (m *Mailer) failed(err error) {
+func (m *Mailer) logFailure(err error) {
 	if m.cfg.Log != nil {
 		m.cfg.Log.Warn("a mail for a sign-up was not sent", "server", m.cfg.Server, "error", err)
 	}
 }
 
-func (m *Mailer) allowed(email string) bool {
+func (m *Mailer) isAllowed(email string) bool {
 	_, domain, _ := strings.Cut(email, "@")
 	return Plausible(email) && (len(m.cfg.Domains) == 0 || slices.ContainsFunc(m.cfg.Domains, func(d string) bool { return strings.EqualFold(d, domain) }))
 }
 
-// count counts a mail, unless the address or the caller is at its hourly limit. A refused request adds no entry, so one caller cannot fill the
+// takeQuota counts a mail, unless the address or the caller is at its hourly limit. A refused request adds no entry, so one caller cannot fill the
 // map.
-func (m *Mailer) count(address, caller string) bool {
+func (m *Mailer) takeQuota(address, caller string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now := m.cfg.Env.Clock.Monotonic(); now-m.began >= time.Hour {
-		m.began, m.counts = now, map[string]int{}
+	if now := m.cfg.Env.Clock.Monotonic(); now-m.windowStart >= time.Hour {
+		m.windowStart, m.counts = now, map[string]int{}
 	}
 	if m.counts[address] >= PerAddress || m.counts[caller] >= PerCaller || len(m.counts) >= maxCounters {
 		return false

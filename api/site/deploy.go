@@ -14,10 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A commit of a deploy ends after so many bytes or writes, so that other writers do not wait long.
+// These limit one commit of a deploy, so that other writers do not wait long.
 const (
-	commitBytes  = 2 << 20
-	commitWrites = 1024
+	maxCommitBytes  = 2 << 20
+	maxCommitWrites = 1024
 )
 
 // Put replaces all files of a site at once. If it fails, the site is the old one or the new one, and a repeat reuses what was stored.
@@ -42,18 +42,18 @@ func (s *Store) Put(ctx context.Context, f *fabric.Fabric, files map[string][]by
 	if err := reserved.Ensure(ctx, f, reserved.Site); err != nil {
 		return err
 	}
-	d, err := plan(old, manifest, files)
+	d, err := planDeploy(old, manifest, files)
 	if err != nil {
 		return err
 	}
 	return d.run(ctx)
 }
 
-// deploy replaces one version of a site with another.
+// deploy replaces one version of a site with another. The package comment explains chunks, heads and generations.
 type deploy struct {
 	old    *Site
 	head   head
-	chunks map[string][]byte // of the new version, by key
+	chunks map[string][]byte // the chunks of the new version, by key
 	empty  bool              // the new version has no files
 	stored map[string]int    // the sizes of the documents that the collection had, by key
 
@@ -61,7 +61,7 @@ type deploy struct {
 	batchBytes int
 }
 
-func plan(old *Site, manifest Manifest, files map[string][]byte) (*deploy, error) {
+func planDeploy(old *Site, manifest Manifest, files map[string][]byte) (*deploy, error) {
 	text, err := json.Marshal(manifest)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func plan(old *Site, manifest Manifest, files map[string][]byte) (*deploy, error
 		d.head.Bytes += f.Size
 	}
 	v := old.fabric.View()
-	defer func() { _ = v.Close() }() // it only frees
+	defer func() { _ = v.Close() }() // closing only frees memory
 	return d, v.Each(reserved.Site, "", false, func(doc fabric.Document) bool {
 		d.stored[strings.Clone(doc.Key)] = len(doc.Text)
 		return true
@@ -92,21 +92,21 @@ func (d *deploy) addContent(f File, content []byte) {
 }
 
 func (d *deploy) run(ctx context.Context) error {
-	own, served := d.head.generation(), map[string]bool{}
+	ownGeneration, served := d.head.generation(), map[string]bool{}
 	for _, f := range append(slices.Collect(maps.Values(d.old.Files)), d.old.head.Manifest) {
 		for offset := int64(0); offset < f.Size; offset += chunkBytes {
 			served[d.old.head.chunkKey(f, offset)] = true
 		}
 	}
-	// Garbage goes first, so that interrupted deploys cannot pile up.
-	if err := d.removeUnused(ctx, func(key string) bool { return generationOf(key) == own && !served[key] }); err != nil {
+	// Remove garbage first, so that the chunks of interrupted deploys cannot pile up.
+	if err := d.removeUnused(ctx, func(key string) bool { return generationOf(key) == ownGeneration && !served[key] }); err != nil {
 		return err
 	}
 	if err := d.writeVersion(ctx); err != nil {
 		return err
 	}
 	// The old version stays for the downloads in progress, unless the site is removed.
-	if err := d.removeUnused(ctx, func(key string) bool { return generationOf(key) <= own && (d.empty || !served[key]) }); err != nil {
+	if err := d.removeUnused(ctx, func(key string) bool { return generationOf(key) <= ownGeneration && (d.empty || !served[key]) }); err != nil {
 		return err
 	}
 	return d.commit(ctx)
@@ -151,7 +151,7 @@ func (d *deploy) removeUnused(ctx context.Context, selected func(key string) boo
 
 func (d *deploy) write(ctx context.Context, w fabric.Write, size int) error {
 	d.batch, d.batchBytes = append(d.batch, w), d.batchBytes+size
-	if len(d.batch) < commitWrites && d.batchBytes < commitBytes {
+	if len(d.batch) < maxCommitWrites && d.batchBytes < maxCommitBytes {
 		return nil
 	}
 	return d.commit(ctx)

@@ -25,13 +25,14 @@ const (
 	chunkBytes    = 128 << 10
 )
 
-// head is the version of the site in one generation. It is zero if nothing was ever deployed.
+// head is the root record of the site in one generation: a series of deploys by one incarnation of a location. It is zero if
+// nothing was ever deployed.
 type head struct {
 	Version  int    `json:"version"`
-	Number   uint32 `json:"number"` // of the generation
+	Number   uint32 `json:"number"` // the number of the generation
 	Origin   uint32 `json:"origin"` // the incarnation that writes the generation
 	Manifest File   `json:"manifest"`
-	Bytes    int64  `json:"bytes"` // of all files
+	Bytes    int64  `json:"bytes"` // the total size of all files
 }
 
 // generation returns a name that sorts as generations do.
@@ -39,7 +40,7 @@ func (h head) generation() string { return fmt.Sprintf("%08x%08x", h.Number, h.O
 
 func (h head) key() string { return headPrefix + h.generation() }
 
-// chunkKey returns the key of the chunk with a byte of a file.
+// chunkKey returns the key of the chunk of f that contains offset.
 func (h head) chunkKey(f File, offset int64) string {
 	return fmt.Sprintf("%s%s:%s:%d", chunkPrefix, h.generation(), f.SHA256, offset/chunkBytes)
 }

@@ -14,9 +14,9 @@ import (
 // Prefix begins the paths of sites at a location's own address: /_site/TENANT/FABRIC/PATH.
 const Prefix = "/_site/"
 
-// sandbox gives a page an opaque origin. With allow-same-origin it could read the console's credentials. A popup may leave the sandbox,
+// sandboxPolicy gives a page an opaque origin. With allow-same-origin it could read the console's credentials. A popup may leave the sandbox,
 // as a payment provider's must; the same-origin policy still keeps the page out of it.
-const sandbox = "sandbox allow-scripts allow-forms allow-modals allow-downloads allow-pointer-lock allow-popups allow-popups-to-escape-sandbox"
+const sandboxPolicy = "sandbox allow-scripts allow-forms allow-modals allow-downloads allow-pointer-lock allow-popups allow-popups-to-escape-sandbox"
 
 // Address is what a request for a static file names.
 type Address struct {
@@ -49,7 +49,7 @@ func ParseHost(host, domain string) (a Address, ok bool) {
 // SetHeaders sets the headers that every reply for the address needs, errors and redirects included.
 func (a Address) SetHeaders(h http.Header) {
 	if !a.OwnOrigin {
-		h.Set("Content-Security-Policy", sandbox)
+		h.Set("Content-Security-Policy", sandboxPolicy)
 	}
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Access-Control-Allow-Origin", "*") // a sandboxed page loads its modules and fonts across origins

@@ -162,11 +162,11 @@ func (c interrupted) Err() error {
 
 func TestInterruptedDeployKeepsTheOldSite(t *testing.T) {
 	t.Parallel()
-	at, old, large := pair(t), numbered(2, "old"), numbered(commitWrites+1, "new")
+	at, old, large := pair(t), numbered(2, "old"), numbered(maxCommitWrites+1, "new")
 	l := at[0]
 	l.put(old)
 	download := l.site()
-	if l.store.Put(interrupted{t.Context(), l, commitWrites}, l.fabric, large) == nil {
+	if l.store.Put(interrupted{t.Context(), l, maxCommitWrites}, l.fabric, large) == nil {
 		t.Fatal("the deploy was not interrupted")
 	}
 	l.serves(old)
@@ -263,7 +263,7 @@ func TestServe(t *testing.T) {
 		a.SetHeaders(w.Header())
 		l.site().Serve(w, r, a)
 		name, text, _ = strings.Cut(c.header, ": ")
-		if w.Code != c.status || w.Body.String() != c.body || w.Header().Get(name) != text || w.Header().Get("Content-Security-Policy") != sandbox {
+		if w.Code != c.status || w.Body.String() != c.body || w.Header().Get(name) != text || w.Header().Get("Content-Security-Policy") != sandboxPolicy {
 			t.Errorf("%s %s %s: %d %.40q %v", c.method, c.path, c.send, w.Code, w.Body, w.Header())
 		}
 	}

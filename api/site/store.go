@@ -32,7 +32,7 @@ func (s *Store) Current(ctx context.Context, f *fabric.Fabric) (*Site, error) {
 	v := f.View()
 	h, err := readHead(v)
 	number := v.Number()
-	_ = v.Close() // it only frees
+	_ = v.Close() // closing only frees memory
 	if err == nil {
 		err = f.Settle(ctx, number)
 	}

@@ -38,7 +38,7 @@ func (v Verbs) ConfirmSignUp(ctx context.Context, link, password string) (token 
 	if err != nil {
 		return "", id, err
 	}
-	email, err := v.tenancy().Invited(link)
+	email, err := v.tenancy().VerifyInvitation(link)
 	if err != nil {
 		return "", id, api.AsError(err)
 	}

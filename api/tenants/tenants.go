@@ -23,7 +23,7 @@ func Of(s *api.Service) Verbs { return Verbs{s} }
 
 func (v Verbs) tenancy() access.Tenancy { return access.TenancyOf(v.service.Access()) }
 
-// Tenant describes an account of the planet; Change sets what is not nil.
+// Tenant describes an account. Change is an update of one, in which nil fields stay unchanged.
 type (
 	Tenant = access.Tenant
 	Change = access.TenantChange
@@ -116,7 +116,7 @@ func (v Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	inactive := false
 	_, err := v.tenancy().Change(ctx, name, Change{Active: &inactive})
 	if errors.Is(err, access.ErrTenantNotFound) { // another location may have created fabrics during the removal
-		return api.AsError(cmp.Or(v.tenancy().Vacate(name, func() error { return v.service.Planet().DropFabric(ctx, name, "") }), err))
+		return api.AsError(cmp.Or(v.tenancy().RunIfAbsent(name, func() error { return v.service.Planet().DropFabric(ctx, name, "") }), err))
 	}
 	if err != nil {
 		return api.AsError(err)

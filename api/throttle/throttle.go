@@ -20,27 +20,27 @@ const (
 	freeFailures = 10 // consecutive failures before the first delay
 	minDelay     = time.Second
 	maxDelay     = time.Minute
-	failureLife  = 15 * time.Minute // after the last failure
+	failureTTL   = 15 * time.Minute // failures are forgotten this long after the last one
 	maxKeys      = 10_000
 )
 
 // Logins refuses passwords for a while after many wrong ones. It counts by the caller's network and the user, so an attacker cannot lock out
 // a user who signs in from elsewhere. The zero value is ready, and safe for concurrent use.
 type Logins struct {
-	mu       sync.Mutex // held by the callers of refuse, record and evict
+	mu       sync.Mutex // held by the callers of checkDelay, record and evict
 	failures map[Key]failures
 }
 
 // Key identifies a network and a user. It is a hash because callers choose the length of the names.
 type Key [sha256.Size]byte
 
-// KeyOf returns the same key for every spelling of a user. Without a user name it uses the e-mail address and ignores the tenant,
-// as access.Login does. home is the default tenant, which operates the installation.
-func KeyOf(address, home, tenant, user, email string) Key {
+// KeyOf returns the same key for every spelling of a user. Without a user name it uses the e-mail address and ignores the
+// tenant, as access.Login does. defaultTenant is the tenant that operates the installation.
+func KeyOf(address, defaultTenant, tenant, user, email string) Key {
 	if user == "" {
 		tenant, user = "", strings.ToLower(strings.ToUpper(email)) // as strings.EqualFold compares
 	}
-	return sha256.Sum256([]byte(Network(address) + " " + cmp.Or(tenant, home) + "/" + user))
+	return sha256.Sum256([]byte(Network(address) + " " + cmp.Or(tenant, defaultTenant) + "/" + user))
 }
 
 // Network returns the /64 prefix of an IPv6 address, because one machine can use all of its addresses. Other addresses are unchanged.
@@ -58,7 +58,7 @@ type failures struct {
 	last  time.Duration // monotonic
 }
 
-func (f failures) wait(now time.Duration) time.Duration {
+func (f failures) remainingDelay(now time.Duration) time.Duration {
 	if f.count < freeFailures {
 		return 0
 	}
@@ -70,7 +70,7 @@ func (f failures) wait(now time.Duration) time.Duration {
 // finish after the last free failure are refused, right or wrong.
 func (l *Logins) Check(key Key, now time.Duration, signIn func() error) error {
 	l.mu.Lock()
-	refused := l.refuse(key, now)
+	refused := l.checkDelay(key, now)
 	l.mu.Unlock()
 	if refused != nil {
 		return refused
@@ -78,7 +78,7 @@ func (l *Logins) Check(key Key, now time.Duration, signIn func() error) error {
 	err := signIn()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if refused := l.refuse(key, now); refused != nil {
+	if refused := l.checkDelay(key, now); refused != nil {
 		return refused
 	}
 	if err == nil || errors.Is(err, access.ErrUnauthorized) {
@@ -87,8 +87,8 @@ func (l *Logins) Check(key Key, now time.Duration, signIn func() error) error {
 	return err
 }
 
-func (l *Logins) refuse(key Key, now time.Duration) error {
-	wait := l.failures[key].wait(now)
+func (l *Logins) checkDelay(key Key, now time.Duration) error {
+	wait := l.failures[key].remainingDelay(now)
 	if wait <= 0 {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (l *Logins) record(key Key, now time.Duration, succeeded bool) {
 		return
 	}
 	old := l.failures[key]
-	if now-old.last > failureLife {
+	if now-old.last > failureTTL {
 		old.count = 0
 	}
 	if len(l.failures) >= maxKeys && old.count == 0 {
@@ -118,7 +118,7 @@ func (l *Logins) record(key Key, now time.Duration, succeeded bool) {
 // evict makes room. It drops the expired entries, and then others until a tenth of the map is free.
 func (l *Logins) evict(now time.Duration) {
 	for key, entry := range l.failures {
-		if now-entry.last > failureLife {
+		if now-entry.last > failureTTL {
 			delete(l.failures, key)
 		}
 	}
@@ -131,15 +131,15 @@ func (l *Logins) evict(now time.Duration) {
 }
 
 // KeyOfBasic returns the key for Basic credentials, in which a user is [TENANT/]USER or an e-mail address.
-func KeyOfBasic(address, home, authorization string) Key {
+func KeyOfBasic(address, defaultTenant, authorization string) Key {
 	_, encoded, _ := strings.Cut(authorization, " ")
 	raw, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(encoded)) // authentication refuses what does not decode
 	name, _, _ := strings.Cut(string(raw), ":")
 	if tenant, user, ok := strings.Cut(name, "/"); ok {
-		return KeyOf(address, home, tenant, user, "")
+		return KeyOf(address, defaultTenant, tenant, user, "")
 	}
 	if strings.Contains(name, "@") {
-		return KeyOf(address, home, "", "", name)
+		return KeyOf(address, defaultTenant, "", "", name)
 	}
-	return KeyOf(address, home, "", name, "")
+	return KeyOf(address, defaultTenant, "", name, "")
 }

@@ -39,13 +39,14 @@ type Config struct {
 type Resolver struct {
 	cfg Config
 
-	mu    sync.Mutex
-	found map[string]*script
+	mu      sync.Mutex
+	scripts map[string]*script
 }
 
 // NewResolver returns the resolver for a query.
-func NewResolver(cfg Config) *Resolver { return &Resolver{cfg: cfg, found: map[string]*script{}} }
+func NewResolver(cfg Config) *Resolver { return &Resolver{cfg: cfg, scripts: map[string]*script{}} }
 
+// script is a resolved function with its cached results.
 type script struct {
 	fn      function.Function
 	program program.Program
@@ -65,27 +66,27 @@ func (s *Resolver) Find(ctx context.Context, name string) error {
 func (s *Resolver) find(ctx context.Context, name string) (*script, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if known := s.found[name]; known != nil {
+	if known := s.scripts[name]; known != nil {
 		return known, nil
 	}
 	found := &script{results: map[string][]byte{}}
-	err := s.registered(ctx, name, found)
+	err := s.findRegistered(ctx, name, found)
 	if errors.Is(err, function.ErrNotFound) {
-		err = s.exported(ctx, name, found)
+		err = s.findExport(ctx, name, found)
 	}
 	if errors.Is(err, function.ErrNotFound) {
-		return nil, s.unknown(ctx, name)
+		return nil, s.notFoundError(ctx, name)
 	}
 	if err != nil {
 		return nil, reply.Translate(err, name)
 	}
 	found.program.Nested = s.cfg.Nested
-	s.found[name] = found
+	s.scripts[name] = found
 	return found, nil
 }
 
-// unknown returns the error for a name that no function has, with a suggestion.
-func (s *Resolver) unknown(ctx context.Context, name string) error {
+// notFoundError returns the error for a name that no function has, with a suggestion.
+func (s *Resolver) notFoundError(ctx context.Context, name string) error {
 	all, err := function.All(s.cfg.Fabric)
 	if err != nil {
 		return errcode.From(err)
@@ -134,9 +135,9 @@ func (s *Resolver) nearestExport(ctx context.Context, name, export string) strin
 	return nearest
 }
 
-// registered finds a function that is registered for queries.
-func (s *Resolver) registered(ctx context.Context, name string, target *script) error {
-	f, err := function.FindForQueries(ctx, s.cfg.Fabric, name)
+// findRegistered finds a function that is registered for queries.
+func (s *Resolver) findRegistered(ctx context.Context, name string, target *script) error {
+	f, err := function.FindQueryFunction(ctx, s.cfg.Fabric, name)
 	if err != nil {
 		return err
 	}
@@ -144,8 +145,8 @@ func (s *Resolver) registered(ctx context.Context, name string, target *script) 
 	return nil
 }
 
-// exported finds an export of a deployed function.
-func (s *Resolver) exported(ctx context.Context, name string, target *script) (err error) {
+// findExport finds an export of a deployed function.
+func (s *Resolver) findExport(ctx context.Context, name string, target *script) (err error) {
 	namespace, export, _ := strings.Cut(name, "::")
 	if target.fn, err = function.Find(ctx, s.cfg.Fabric, namespace); err != nil {
 		return err
@@ -205,7 +206,7 @@ func (queryFunctionHost) Ask(string, []byte) []byte {
 func (queryFunctionHost) Alive() {}
 
 // Program returns the program of a function that is registered for queries.
-func Program(tenant, fabricName string, f *function.ForQueries) (function.Function, program.Program) {
+func Program(tenant, fabricName string, f *function.QueryFunction) (function.Function, program.Program) {
 	sum := sha256.Sum256([]byte(f.Code))
 	fn := function.Function{Name: f.Name, Version: hex.EncodeToString(sum[:6])}
 	code := function.Code{Source: "export default (" + strings.TrimRight(f.Code, "; \t\r\n") + "\n)"}

@@ -15,11 +15,11 @@ var (
 // prints for each subcommand.
 func Commands(help func(path []string) string) Facts {
 	facts := Facts{}
-	facts.command(nil, help)
+	facts.addCommand(nil, help)
 	return facts
 }
 
-func (f Facts) command(path []string, help func([]string) string) {
+func (f Facts) addCommand(path []string, help func([]string) string) {
 	subject := strings.TrimSpace("selvedge " + strings.Join(path, " "))
 	f.add(subject, "command")
 	_, usage, _ := strings.Cut(help(path), "Usage:")
@@ -27,20 +27,20 @@ func (f Facts) command(path []string, help func([]string) string) {
 		switch title, lines := section[1], section[2]; title {
 		case "Examples":
 		case "Aliases":
-			for _, alias := range split(lines, ",") {
+			for _, alias := range splitTopLevel(lines, ",") {
 				f.add(subject, "also "+alias)
 			}
 		case "Flags", "Global Flags":
-			f.flags(subject, lines)
+			f.addFlags(subject, lines)
 		default:
 			for _, subcommand := range helpCommand.FindAllStringSubmatch(lines, -1) {
-				f.command(append(path[:len(path):len(path)], subcommand[1]), help)
+				f.addCommand(append(path[:len(path):len(path)], subcommand[1]), help)
 			}
 		}
 	}
 }
 
-func (f Facts) flags(subject, lines string) {
+func (f Facts) addFlags(subject, lines string) {
 	for _, flag := range helpFlag.FindAllStringSubmatch(lines, -1) {
 		short, name, kind, defaultValue := flag[1], flag[2], flag[3], flag[4]
 		f.add(subject, strings.Join(strings.Fields(name+" "+kind+" "+defaultValue), " "))

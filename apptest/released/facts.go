@@ -19,8 +19,8 @@ import (
 // Facts has the statements about each subject.
 type Facts map[string]map[string]bool
 
-// requirement is the prefix of the facts that say what a caller must supply.
-const requirement = "requires "
+// requirementPrefix is the prefix of the facts that say what a caller must supply.
+const requirementPrefix = "requires "
 
 func (f Facts) add(subject, fact string) {
 	if f[subject] == nil {
@@ -29,9 +29,9 @@ func (f Facts) add(subject, fact string) {
 	f[subject][strings.TrimSpace(fact)] = true
 }
 
-func (f Facts) require(subject, what string) { f.add(subject, requirement+what) }
+func (f Facts) require(subject, what string) { f.add(subject, requirementPrefix+what) }
 
-// Breaks lists, in order, what a program that relied on the recorded facts would miss today.
+// Breaks lists, sorted, the breaking changes from the recorded facts to today's.
 func Breaks(recorded, today Facts) (breaks []string) {
 	for subject, facts := range recorded {
 		if today[subject] == nil {
@@ -39,12 +39,12 @@ func Breaks(recorded, today Facts) (breaks []string) {
 			continue
 		}
 		for fact := range facts {
-			if !strings.HasPrefix(fact, requirement) && !holds(fact, today[subject]) {
+			if !strings.HasPrefix(fact, requirementPrefix) && !isStillTrue(fact, today[subject]) {
 				breaks = append(breaks, subject+": lost "+fact)
 			}
 		}
 		for fact := range today[subject] {
-			if strings.HasPrefix(fact, requirement) && !facts[fact] {
+			if strings.HasPrefix(fact, requirementPrefix) && !facts[fact] {
 				breaks = append(breaks, subject+": newly "+fact)
 			}
 		}
@@ -82,12 +82,12 @@ func Check(releases fs.FS, file string, observe func(release string) (Facts, err
 	return breaks, nil
 }
 
-// untyped is the suffix of the fact about a member that was null. The recording
+// untypedSuffix is the suffix of the fact about a member that was null. The recording
 // cannot know its type, so the member only has to be present.
-const untyped = " present"
+const untypedSuffix = " present"
 
-func holds(fact string, today map[string]bool) bool {
-	if member, ok := strings.CutSuffix(fact, untyped); ok {
+func isStillTrue(fact string, today map[string]bool) bool {
+	if member, ok := strings.CutSuffix(fact, untypedSuffix); ok {
 		for other := range today {
 			if strings.HasPrefix(other, member+" ") {
 				return true

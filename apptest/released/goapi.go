@@ -39,18 +39,18 @@ func GoAPI(folder fs.FS) (Facts, error) {
 			return nil, err
 		}
 		for _, declaration := range file.Decls {
-			p.declare(declaration)
+			p.addDeclaration(declaration)
 		}
 	}
 	for name := range p.types {
 		if ast.IsExported(name) {
-			p.members("type "+name, name)
+			p.addMembers("type "+name, name)
 		}
 	}
 	return p.facts, nil
 }
 
-func (p *goPackage) declare(declaration ast.Decl) {
+func (p *goPackage) addDeclaration(declaration ast.Decl) {
 	switch d := declaration.(type) {
 	case *ast.FuncDecl:
 		switch {
@@ -67,13 +67,13 @@ func (p *goPackage) declare(declaration ast.Decl) {
 			case *ast.TypeSpec:
 				p.types[s.Name.Name] = s
 			case *ast.ValueSpec:
-				p.values(d.Tok, s)
+				p.addValues(d.Tok, s)
 			}
 		}
 	}
 }
 
-func (p *goPackage) values(kind token.Token, s *ast.ValueSpec) {
+func (p *goPackage) addValues(kind token.Token, s *ast.ValueSpec) {
 	for i, name := range s.Names {
 		if !name.IsExported() {
 			continue
@@ -89,8 +89,8 @@ func (p *goPackage) values(kind token.Token, s *ast.ValueSpec) {
 	}
 }
 
-// members adds the fields and methods of a type to a subject.
-func (p *goPackage) members(subject, name string) {
+// addMembers adds the fields and methods of a type to a subject.
+func (p *goPackage) addMembers(subject, name string) {
 	spec, ok := p.types[name]
 	if !ok {
 		return
@@ -101,7 +101,7 @@ func (p *goPackage) members(subject, name string) {
 	switch t := spec.Type.(type) {
 	case *ast.StructType:
 		p.facts.add(subject, "struct")
-		p.fields(subject, "", t)
+		p.addFields(subject, "", t)
 	case *ast.InterfaceType:
 		p.facts.add(subject, "interface")
 		for _, method := range t.Methods.List {
@@ -117,10 +117,10 @@ func (p *goPackage) members(subject, name string) {
 	}
 }
 
-func (p *goPackage) fields(subject, path string, t *ast.StructType) {
+func (p *goPackage) addFields(subject, path string, t *ast.StructType) {
 	for _, field := range t.Fields.List {
 		if embedded := typeName(field.Type); len(field.Names) == 0 {
-			p.members(subject, embedded)
+			p.addMembers(subject, embedded)
 			if ast.IsExported(embedded) || p.types[embedded] == nil {
 				p.facts.add(subject, "embeds "+goType(field.Type))
 			}
@@ -131,7 +131,7 @@ func (p *goPackage) fields(subject, path string, t *ast.StructType) {
 				ast.Inspect(field.Type, func(n ast.Node) bool {
 					inner, ok := n.(*ast.StructType)
 					if ok {
-						p.fields(subject, path+"."+name.Name, inner)
+						p.addFields(subject, path+"."+name.Name, inner)
 					}
 					return !ok
 				})

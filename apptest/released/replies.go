@@ -51,7 +51,7 @@ func Replay(script string, send func(Request) Reply) (Facts, error) {
 			name, text, _ := strings.Cut(header, "=")
 			request.Headers[name] = text
 		}
-		body := facts.reply(fmt.Sprintf("%03d %s %s", i+1, match[1], match[2]), send(request), match[5] == "shallow")
+		body := facts.addReply(fmt.Sprintf("%03d %s %s", i+1, match[1], match[2]), send(request), match[5] == "shallow")
 		if name, path, ok := strings.Cut(match[5], "=."); ok {
 			for member := range strings.SplitSeq(path, ".") {
 				members, _ := body.(object)
@@ -63,8 +63,8 @@ func Replay(script string, send func(Request) Reply) (Facts, error) {
 	return facts, nil
 }
 
-// reply adds the facts of a reply, and returns its body if that is JSON.
-func (f Facts) reply(subject string, r Reply, shallow bool) (body any) {
+// addReply adds the facts of a reply, and returns its body if that is JSON.
+func (f Facts) addReply(subject string, r Reply, shallow bool) (body any) {
 	media, _, _ := strings.Cut(r.Header("Content-Type"), ";")
 	f.add(subject, fmt.Sprint("status ", r.Status, " ", media))
 	for _, name := range []string{"ETag", "Location", "X-C8-Error-Codes"} {
@@ -77,7 +77,7 @@ func (f Facts) reply(subject string, r Reply, shallow bool) (body any) {
 	if decoder.Decode(&body) != nil {
 		return nil
 	}
-	f.value(subject, "", body, shallow)
+	f.addValue(subject, "", body, shallow)
 	members, _ := body.(object)
 	for _, name := range []string{"errorNum", "errorCode"} { // programs branch on these
 		if code, ok := members[name]; ok {
@@ -87,8 +87,8 @@ func (f Facts) reply(subject string, r Reply, shallow bool) (body any) {
 	return body
 }
 
-func (f Facts) value(subject, path string, v any, shallow bool) {
-	kind, descend := untyped, !shallow || path == ""
+func (f Facts) addValue(subject, path string, v any, shallow bool) {
+	kind, descend := untypedSuffix, !shallow || path == ""
 	switch v := v.(type) {
 	case bool:
 		kind = " boolean"
@@ -100,14 +100,14 @@ func (f Facts) value(subject, path string, v any, shallow bool) {
 		kind = " array"
 		for _, item := range v {
 			if !shallow {
-				f.value(subject, path+"[]", item, false)
+				f.addValue(subject, path+"[]", item, false)
 			}
 		}
 	case object:
 		kind = " object"
 		for name, member := range v {
 			if descend {
-				f.value(subject, path+"."+name, member, shallow)
+				f.addValue(subject, path+"."+name, member, shallow)
 			}
 		}
 	}

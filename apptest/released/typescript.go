@@ -31,10 +31,10 @@ func TypeScriptAPI(folder fs.FS, entries ...string) (Facts, error) {
 			return nil, err
 		}
 		for _, d := range tsExport.FindAllStringSubmatch(text, -1) {
-			facts.declaration(entry+" "+d[2], d[1], d[3])
+			facts.addDeclaration(entry+" "+d[2], d[1], d[3])
 		}
 		for _, from := range tsReexport.FindAllStringSubmatch(text, -1) {
-			if err := facts.reexport(folder, entry, from[3], split(from[2], ","), from[1] != ""); err != nil {
+			if err := facts.addReexports(folder, entry, from[3], splitTopLevel(from[2], ","), from[1] != ""); err != nil {
 				return nil, err
 			}
 		}
@@ -55,7 +55,7 @@ func keepConstructor(internal string) string {
 	return ""
 }
 
-func (f Facts) reexport(folder fs.FS, entry, module string, names []string, onlyTypes bool) error {
+func (f Facts) addReexports(folder fs.FS, entry, module string, names []string, onlyTypes bool) error {
 	text, err := readTypeScript(folder, module)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (f Facts) reexport(folder fs.FS, entry, module string, names []string, only
 		subject := entry + " " + name
 		for _, d := range declarations {
 			if d[2] == name {
-				f.declaration(subject, d[1], d[3])
+				f.addDeclaration(subject, d[1], d[3])
 			}
 		}
 		if f[subject] == nil {
@@ -79,33 +79,33 @@ func (f Facts) reexport(folder fs.FS, entry, module string, names []string, only
 	return nil
 }
 
-// declaration adds the facts of what follows the name of a declaration.
-func (f Facts) declaration(subject, kind, text string) {
+// addDeclaration adds the facts of what follows the name of a declaration.
+func (f Facts) addDeclaration(subject, kind, text string) {
 	f.add(subject, kind)
 	if kind == "function" {
-		f.callable(subject, text)
+		f.addCallable(subject, text)
 		return
 	}
 	if strings.HasPrefix(text, "<") {
-		text = text[closing(text):]
+		text = text[bracketEnd(text):]
 	}
 	if kind == "type" {
-		f.typed(subject, "", strings.TrimPrefix(text, " ="), false)
+		f.addType(subject, "", strings.TrimPrefix(text, " ="), false)
 		return
 	}
-	head, body := cutOutside(text, "{")
-	for _, clause := range split(head, ",") {
+	head, body := cutTopLevel(text, "{")
+	for _, clause := range splitTopLevel(head, ",") {
 		f.add(subject, "is "+strings.TrimPrefix(strings.TrimPrefix(clause, "extends "), "implements "))
 	}
 	switch kind {
 	case "interface":
-		f.typed(subject, "", "{"+body, tsInput.MatchString(subject))
+		f.addType(subject, "", "{"+body, tsInput.MatchString(subject))
 	case "class":
-		f.class(subject, body)
+		f.addClass(subject, body)
 	}
 }
 
-func (f Facts) class(subject, body string) {
+func (f Facts) addClass(subject, body string) {
 	for _, at := range tsMember.FindAllStringSubmatchIndex(body, -1) {
 		name, rest := body[at[2]:at[3]], body[at[4]:]
 		if rest[0] != '(' && rest[0] != '<' {
@@ -114,12 +114,12 @@ func (f Facts) class(subject, body string) {
 			continue
 		}
 		if name != "internal" {
-			f.callable(subject+"."+name, rest)
+			f.addCallable(subject+"."+name, rest)
 		}
 		if name == "internal" || name == "constructor" {
-			for _, parameter := range split(rest[1:closing(rest)-1], ",") {
+			for _, parameter := range splitTopLevel(rest[1:bracketEnd(rest)-1], ",") {
 				if property, ok := strings.CutPrefix(parameter, "readonly "); ok {
-					name, rest := cutOutside(property, ":")
+					name, rest := cutTopLevel(property, ":")
 					f.add(subject, "."+name+" "+declaredType(":"+rest))
 				}
 			}
@@ -130,24 +130,24 @@ func (f Facts) class(subject, body string) {
 // declaredType returns the type in ": T = x". For " = x" it describes the
 // initial value, from which the compiler infers the type.
 func declaredType(text string) string {
-	declared, initial := cutOutside(strings.TrimPrefix(text, "?"), " = ")
+	declared, initial := cutTopLevel(strings.TrimPrefix(text, "?"), " = ")
 	if declared == "" {
 		return "like " + initial
 	}
 	return strings.TrimPrefix(declared, ": ")
 }
 
-// callable adds the parameters by position and the result. The facts of overloads add up.
-func (f Facts) callable(subject, text string) {
+// addCallable adds the parameters by position and the result. The facts of overloads add up.
+func (f Facts) addCallable(subject, text string) {
 	if strings.HasPrefix(text, "<") {
-		text = text[closing(text):]
+		text = text[bracketEnd(text):]
 	}
 	f.add(subject, "callable")
-	end := closing(text)
-	for i, parameter := range split(text[1:end-1], ",") {
+	end := bracketEnd(text)
+	for i, parameter := range splitTopLevel(text[1:end-1], ",") {
 		position := fmt.Sprint("argument ", i+1)
-		declared, initial := cutOutside(parameter, " = ")
-		name, kind := cutOutside(declared, ":")
+		declared, initial := cutTopLevel(parameter, " = ")
+		name, kind := cutTopLevel(declared, ":")
 		switch {
 		case kind != "":
 		case strings.HasPrefix(name, "{"): // the compiler takes the members and their types from the defaults
@@ -155,7 +155,7 @@ func (f Facts) callable(subject, text string) {
 		default:
 			kind = "like " + initial
 		}
-		f.typed(subject, position, kind, true)
+		f.addType(subject, position, kind, true)
 		if initial == "" && !strings.HasSuffix(name, "?") && !strings.HasPrefix(name, "...") {
 			f.require(subject, position)
 		}
@@ -163,39 +163,39 @@ func (f Facts) callable(subject, text string) {
 	result, _, _ := strings.Cut(text[end:], "\n")
 	if result, ok := strings.CutPrefix(result, ": "); ok {
 		if strings.HasPrefix(result, "{") {
-			f.typed(subject, "result", result[:closing(result)], false)
+			f.addType(subject, "result", result[:bracketEnd(result)], false)
 			return
 		}
-		result, _ = cutOutside(result, " {")
+		result, _ = cutTopLevel(result, " {")
 		f.add(subject, "result "+result)
 	}
 }
 
-// typed adds the facts of a type. Unions may gain alternatives and objects may
+// addType adds the facts of a type. Unions may gain alternatives and objects may
 // gain members, but new members of an input must be optional.
-func (f Facts) typed(subject, path, text string, input bool) {
-	for _, alternative := range split(text, "|") {
-		for _, part := range split(alternative, "&") {
+func (f Facts) addType(subject, path, text string, input bool) {
+	for _, alternative := range splitTopLevel(text, "|") {
+		for _, part := range splitTopLevel(alternative, "&") {
 			if !strings.HasPrefix(part, "{") {
 				f.add(subject, path+" "+strings.Join(strings.Fields(part), " "))
 				continue
 			}
-			end := closing(part)
-			for _, member := range split(part[1:end-1], ",\n;") {
-				f.member(subject, path+strings.TrimSpace(part[end:]), member, input)
+			end := bracketEnd(part)
+			for _, member := range splitTopLevel(part[1:end-1], ",\n;") {
+				f.addMember(subject, path+strings.TrimSpace(part[end:]), member, input)
 			}
 		}
 	}
 }
 
-func (f Facts) member(subject, path, text string, input bool) {
+func (f Facts) addMember(subject, path, text string, input bool) {
 	found := tsProperty.FindStringSubmatch(text)
 	if found == nil { // a method or an index signature
 		f.add(subject, path+" "+text)
 		return
 	}
 	path += "." + found[1]
-	f.typed(subject, path, text[len(found[0]):], input)
+	f.addType(subject, path, text[len(found[0]):], input)
 	switch {
 	case strings.HasSuffix(found[0], "?:"):
 	case input:
@@ -216,8 +216,8 @@ func depthChange(text string, i int) int {
 	return 0
 }
 
-// closing returns the position after the bracket that closes the first one.
-func closing(text string) int {
+// bracketEnd returns the position after the bracket that closes the first one.
+func bracketEnd(text string) int {
 	depth := 0
 	for i := range len(text) {
 		if depth += depthChange(text, i); depth == 0 {
@@ -227,8 +227,8 @@ func closing(text string) int {
 	return len(text)
 }
 
-// cutOutside cuts at the first separator that is outside of brackets.
-func cutOutside(text, separator string) (before, after string) {
+// cutTopLevel cuts at the first separator that is outside of brackets.
+func cutTopLevel(text, separator string) (before, after string) {
 	depth := 0
 	for i := range len(text) {
 		if depth == 0 && strings.HasPrefix(text[i:], separator) {
@@ -239,8 +239,8 @@ func cutOutside(text, separator string) (before, after string) {
 	return text, ""
 }
 
-// split cuts at each of the separators outside of brackets, and drops what is blank.
-func split(text, separators string) (parts []string) {
+// splitTopLevel cuts at each of the separators outside of brackets, and drops what is blank.
+func splitTopLevel(text, separators string) (parts []string) {
 	depth, begin := 0, 0
 	for i := range len(text) + 1 {
 		if i < len(text) && (depth > 0 || strings.IndexByte(separators, text[i]) < 0) {

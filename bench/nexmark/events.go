@@ -1,8 +1,8 @@
-// Package nexmark has queries of the Nexmark benchmark (q0, q1, q2, q4, q5, q7 and q8) as pipelines, and makes their events: those of an auction house,
-// where persons register, put things up for auction, and bid.
+// Package nexmark implements queries of the Nexmark benchmark (q0, q1, q2, q4, q5, q7 and q8) as pipelines, and generates their
+// events. The events model an auction house, where persons register, open auctions and bid.
 //
-// Guarantees: the same seed gives the same events. Of 50 of them, one is a person, 3 are auctions and 46 bids, in the sizes and with the popular auctions,
-// sellers and bidders that the benchmark has by default.
+// Guarantees: the same seed gives the same events. Of every 50 events, one is a person, 3 are auctions and 46 are bids. Their
+// sizes and the skew towards popular auctions, sellers and bidders are the benchmark's defaults.
 package nexmark
 
 import (
@@ -37,11 +37,11 @@ type Event struct {
 
 // Proportions of the streams, and ids of the first of each kind.
 const (
-	round       = 50 // events after which the mix repeats
-	newPersons  = 1  // per round; they come first
-	newAuctions = 3  // per round, after the persons; the rest are bids
-	firstID     = 1000
-	categories  = 5
+	eventsPerRound = 50 // events after which the mix repeats
+	newPersons     = 1  // per round; they come first
+	newAuctions    = 3  // per round, after the persons; the rest are bids
+	firstID        = 1000
+	categories     = 5
 )
 
 // These constants skew the events towards popular persons and auctions.
@@ -52,8 +52,8 @@ const (
 	nameLength    = 12
 )
 
-// Bytes of an event as JSON, on average.
-var sizes = map[Stream]int{Persons: 200, Auctions: 500, Bids: 100}
+// averageBytes is the average size of an event as JSON, by stream.
+var averageBytes = map[Stream]int{Persons: 200, Auctions: 500, Bids: 100}
 
 // Generator makes events.
 type Generator struct {
@@ -70,15 +70,15 @@ func New(seed uint64, start int64, rate int) *Generator {
 
 // Next makes an event.
 func (g *Generator) Next() Event {
-	n, slot := g.generated/round, g.generated%round
+	n, slot := g.generated/eventsPerRound, g.generated%eventsPerRound
 	e := Event{Time: g.start + g.generated*1000/int64(g.rate)}
 	g.generated++
 	persons, auctions := n*newPersons+min(slot, newPersons), n*newAuctions+min(max(slot-newPersons, 0), newAuctions)
 	switch {
 	case slot < newPersons:
-		e.Stream, e.ID, e.Name = Persons, firstID+persons, g.name()
+		e.Stream, e.ID, e.Name = Persons, firstID+persons, g.randomName()
 	case slot < newPersons+newAuctions:
-		e.Stream, e.ID, e.Name, e.Category = Auctions, firstID+auctions, g.name(), 10+g.random.Int64N(categories)
+		e.Stream, e.ID, e.Name, e.Category = Auctions, firstID+auctions, g.randomName(), 10+g.random.Int64N(categories)
 		e.Seller = g.pick(persons, activePersons, 4, 0)
 	default:
 		e.Stream, e.Price = Bids, int64(math.Round(math.Pow(10, g.random.Float64()*6)*100))
@@ -97,7 +97,7 @@ func (g *Generator) pick(generated, newest, oneIn, popularOffset int64) int64 {
 	return firstID + generated - 1 - g.random.Int64N(min(generated, newest))
 }
 
-func (g *Generator) name() string {
+func (g *Generator) randomName() string {
 	b := make([]byte, nameLength)
 	for i := range b {
 		b[i] = byte('a' + g.random.IntN(26))
@@ -117,5 +117,5 @@ func (e *Event) JSON() []byte {
 		b = fmt.Appendf(nil, `{"auction":%d,"bidder":%d,"price":%d,"channel":"web"`, e.Auction, e.Bidder, e.Price)
 	}
 	b = fmt.Appendf(b, `,"dateTime":%d,"extra":"`, e.Time)
-	return append(append(b, strings.Repeat("x", max(0, sizes[e.Stream]-len(b)-2))...), `"}`...)
+	return append(append(b, strings.Repeat("x", max(0, averageBytes[e.Stream]-len(b)-2))...), `"}`...)
 }

@@ -38,7 +38,7 @@ type Survey struct {
 	Targets []string          // the locations to evict
 	Replace bool              // the targets have stopped for good, and stay on the lists for their replacements
 	Planet  map[string]bool   // the members of the system fabric
-	Reports map[string]Report // of the locations that were asked
+	Reports map[string]Report // by the name of each location that was asked
 }
 
 // The outcomes for a fabric.
@@ -102,7 +102,7 @@ func (s Survey) Plan(id string, listed map[string]bool) Step {
 		if !isListed {
 			return Step{}
 		}
-		return s.withoutHolder(listed)
+		return s.planWithoutHolder(listed)
 	}
 	step := Step{Outcome: Evicted, Executor: holders[0]}
 	if s.Replace && isListed {
@@ -119,7 +119,7 @@ func (s Survey) Plan(id string, listed map[string]bool) Step {
 		return Step{Outcome: step.Outcome}
 	}
 	if !slices.Contains(s.Targets, anchor) {
-		if cause := s.unavailable(anchor, id); cause != "" {
+		if cause := s.unavailableReason(anchor, id); cause != "" {
 			return blocked("in ", fmt.Sprintf(" the anchor %s, which decides on its members, cannot be reached: try again when it can, or, when it is gone for good, "+
 				"let another member take over first (location anchor NAME --force): %s", anchor, cause))
 		}
@@ -150,22 +150,22 @@ func (s Survey) holders(id string) (names []string) {
 	return names
 }
 
-// withoutHolder plans for a fabric that nobody has reported. It is lost unless a silent location may have it.
-func (s Survey) withoutHolder(listed map[string]bool) Step {
-	var silent []string
+// planWithoutHolder plans for a fabric of which no location has reported a copy. It is lost unless a location that gave no usable answer may have it.
+func (s Survey) planWithoutHolder(listed map[string]bool) Step {
+	var unanswered []string
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
 		if r, asked := s.Reports[name]; s.Planet[name] && !slices.Contains(s.Targets, name) && (!asked || r.Err != nil || r.Outdated) {
-			silent = append(silent, name)
+			unanswered = append(unanswered, name)
 		}
 	}
-	if len(silent) == 0 {
+	if len(unanswered) == 0 {
 		return Step{Outcome: Lost}
 	}
-	return blocked("the other locations of ", fmt.Sprintf(" (%s) are unreachable or run an older version: start or upgrade one, then repeat", strings.Join(silent, ", ")))
+	return blocked("the other locations of ", fmt.Sprintf(" (%s) are unreachable or run an older version: start or upgrade one, then repeat", strings.Join(unanswered, ", ")))
 }
 
-// unavailable says why an anchor cannot commit an eviction, or returns "".
-func (s Survey) unavailable(anchor, id string) string {
+// unavailableReason says why an anchor cannot commit an eviction, or returns "".
+func (s Survey) unavailableReason(anchor, id string) string {
 	r, asked := s.Reports[anchor]
 	_, holds := r.Replicas[id]
 	switch {

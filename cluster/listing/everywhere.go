@@ -22,7 +22,7 @@ func (l *Listing) Resolve(planet []member.Member) {
 // Placement returns the patch that stores Everywhere and Locations, and ends all exclusions.
 func (l Listing) Placement() value.Value {
 	var locations []value.Member
-	for name := range l.stored {
+	for name := range l.storedLocations {
 		if !l.Locations[name] {
 			locations = append(locations, value.Member{Name: name, Value: value.Null()})
 		}

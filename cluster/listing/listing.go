@@ -49,13 +49,13 @@ type Listing struct {
 	Tenant, Name, ID string
 	Anchor           string // the location that decides on membership
 	Locations        map[string]bool
-	Founders         map[clock.Origin]string // location names by origin; empty in old documents
+	Founders         map[clock.Origin]string // the locations that created the fabric, by origin; empty in old documents
 	Dropped          map[clock.Origin]bool   // founders whose creation was dropped
 	Metadata         value.Value
 	Everywhere       bool // it lives at all locations, future ones included
 
-	stored   map[string]bool       // the locations in the document
-	excluded map[clock.Origin]bool // exceptions to Everywhere, by origin in the system fabric
+	storedLocations map[string]bool       // the locations in the document
+	excluded        map[clock.Origin]bool // exceptions to Everywhere, by origin in the system fabric
 
 	parents, policies value.Value // of a region; see region.go
 }
@@ -110,30 +110,30 @@ func Of(key string, doc value.Value) Listing {
 	if l.Generation() > 0 {
 		l.ID = key
 	}
-	each := func(name string, visit func(name string, v value.Value)) {
+	forEachMember := func(name string, visit func(name string, v value.Value)) {
 		object, _ := doc.Get(name)
 		for _, m := range object.Members() {
 			visit(m.Name, m.Value)
 		}
 	}
-	each("locations", func(name string, v value.Value) {
+	forEachMember("locations", func(name string, v value.Value) {
 		if v.Bool() {
 			l.Locations[name] = true
 		}
 	})
-	each("founders", func(name string, v value.Value) {
-		if o, ok := origin(name); ok {
+	forEachMember("founders", func(name string, v value.Value) {
+		if o, ok := parseOrigin(name); ok {
 			l.Founders[o] = v.Str()
 		}
 	})
-	each("dropped", func(name string, v value.Value) {
-		if o, ok := origin(name); ok && v.Bool() {
+	forEachMember("dropped", func(name string, v value.Value) {
+		if o, ok := parseOrigin(name); ok && v.Bool() {
 			l.Dropped[o] = true
 		}
 	})
-	l.stored, l.excluded = l.Locations, map[clock.Origin]bool{}
-	each("excluded", func(name string, v value.Value) {
-		if o, ok := origin(name); ok && v.Bool() {
+	l.storedLocations, l.excluded = l.Locations, map[clock.Origin]bool{}
+	forEachMember("excluded", func(name string, v value.Value) {
+		if o, ok := parseOrigin(name); ok && v.Bool() {
 			l.excluded[o] = true
 		}
 	})
@@ -145,7 +145,7 @@ func Of(key string, doc value.Value) Listing {
 	return l
 }
 
-func origin(text string) (clock.Origin, bool) {
+func parseOrigin(text string) (clock.Origin, bool) {
 	n, err := strconv.ParseUint(text, 16, 32)
 	return clock.Origin(n), err == nil
 }

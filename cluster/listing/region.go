@@ -34,14 +34,14 @@ func (l Listing) Exposure() Exposure {
 	var rank int
 	var public []string
 	for i, m := range l.policies.Members() {
-		one := decodeExposure(m.Value)
-		oneRank := max(0, slices.Index(strictestFirst, one.Outside))
+		exposure := decodeExposure(m.Value)
+		exposureRank := max(0, slices.Index(strictestFirst, exposure.Outside))
 		if i == 0 {
-			rank, public = oneRank, one.Public
+			rank, public = exposureRank, exposure.Public
 			continue
 		}
-		rank = min(rank, oneRank)
-		public = slices.DeleteFunc(public, func(field string) bool { return !slices.Contains(one.Public, field) })
+		rank = min(rank, exposureRank)
+		public = slices.DeleteFunc(public, func(field string) bool { return !slices.Contains(exposure.Public, field) })
 	}
 	return Exposure{strictestFirst[rank], public}
 }
@@ -87,7 +87,7 @@ func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value
 // created during the drop. parent is the latest listing of the parent's name.
 func (l *Listing) Inherit(parent Listing) {
 	for founder := range l.Founders {
-		if binding, _ := l.parents.Get(founder.String()); !parent.continues(strings.Fields(binding.Str())) {
+		if binding, _ := l.parents.Get(founder.String()); !parent.matchesBinding(strings.Fields(binding.Str())) {
 			l.Dropped[founder] = true
 		}
 	}
@@ -96,8 +96,8 @@ func (l *Listing) Inherit(parent Listing) {
 	}
 }
 
-// continues reports whether l is still the fabric that BindTo recorded. binding is that fabric's id, followed by its founders.
-func (l Listing) continues(binding []string) bool {
+// matchesBinding reports whether l is still the fabric that BindTo recorded. binding is that fabric's id, followed by its founders.
+func (l Listing) matchesBinding(binding []string) bool {
 	if len(binding) == 0 || binding[0] != l.ID || !l.Lives() {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// Purge asks this member to remove a closed subject from its files.
+// Purge asks this member to remove a closed (erased or moved) data subject from its files.
 type Purge struct {
 	Hash  string // region.RecordKey of the subject's name
 	Round int
@@ -59,9 +59,9 @@ func (s *State) confirmations(r *record) (confirmed []Confirmation, missing []st
 	return confirmed, missing, nil
 }
 
-// Purges returns the purges that this member owes, and the transactions that end those which all members have confirmed.
-func (s *State) Purges() (due []Purge, endings []*fabric.Transaction, err error) {
-	hashes, err := s.listed(purgePrefix)
+// Purges returns the purges that this member still has to run, and the transactions that complete those which all members have confirmed.
+func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err error) {
+	hashes, err := s.keysWithPrefix(purgePrefix)
 	for _, hash := range hashes {
 		r, err := s.record(hash)
 		if err != nil {
@@ -76,17 +76,18 @@ func (s *State) Purges() (due []Purge, endings []*fabric.Transaction, err error)
 		}
 		if at == 0 {
 			due = append(due, Purge{Hash: hash, Round: r.Round, Stamp: r.stamp, Now: r.Now})
-		} else if t, err := s.ending(r); err != nil {
+		} else if t, err := s.planCompletion(r); err != nil {
 			return nil, nil, err
 		} else if t != nil {
-			endings = append(endings, t)
+			completions = append(completions, t)
 		}
 	}
-	return due, endings, err
+	return due, completions, err
 }
 
-// ending moves the confirmations into the record once they are complete.
-func (s *State) ending(r *record) (*fabric.Transaction, error) {
+// planCompletion returns the transaction that moves the confirmations into the record. It returns nil unless this member is the
+// record's home and all members have confirmed.
+func (s *State) planCompletion(r *record) (*fabric.Transaction, error) {
 	if home, err := s.isHome(r.hash); err != nil || !home {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func (s *State) ending(r *record) (*fabric.Transaction, error) {
 		writes = append(writes, remove(confirmationKey(r.hash, m.Origin)))
 	}
 	r.Confirmed = confirmed
-	return r.store(writes...), nil
+	return r.transaction(writes...), nil
 }
 
 // Confirm returns this member's confirmation of finished purges.

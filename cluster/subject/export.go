@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A move is one message and one transaction.
+// These limit the size of a subject that can move, because a move is one message and one transaction.
 const (
 	maxOfferBytes     = 32 << 20
 	maxOfferDocuments = 100_000 - 1 // the record is a write too
@@ -18,7 +18,7 @@ const (
 // export reads the documents of a subject and rewrites them for its new name.
 type export struct {
 	view      *fabric.View
-	from, to  string
+	from, to  string // the subject's old and new names
 	documents []Document
 	bytes     int
 }
@@ -73,14 +73,14 @@ func (e *export) add(c *fabric.Collection, key string) error {
 // checkReferences refuses references and edges that would cross regions after the move.
 func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Value) error {
 	for _, f := range c.References {
-		if target, ok := f.Target(doc); ok && !filedUnder(e.from, target) {
+		if target, ok := f.Target(doc); ok && !belongsTo(e.from, target) {
 			return obstaclef("it refers to another data subject by %s", f.Name())
 		}
 	}
 	for _, end := range []string{"_from", "_to"} {
 		id, _ := doc.Get(end)
 		collection, vertex, _ := strings.Cut(id.Str(), "/")
-		if _, placed := e.view.Collection(collection); c.Type == fabric.EdgeCollection && placed && !filedUnder(e.from, vertex) {
+		if _, placed := e.view.Collection(collection); c.Type == fabric.EdgeCollection && placed && !belongsTo(e.from, vertex) {
 			return obstaclef("an edge of %s joins it to another data subject", c.Name)
 		}
 	}
@@ -96,7 +96,7 @@ func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Val
 }
 
 func (e *export) checkReferrer(c *fabric.Collection, key string) error {
-	if filedUnder(e.from, key) {
+	if belongsTo(e.from, key) {
 		return nil
 	}
 	if _, found, err := e.view.Get(c.Name, key); err != nil || !found {
@@ -107,10 +107,10 @@ func (e *export) checkReferrer(c *fabric.Collection, key string) error {
 
 // rename converts a key or an _id of the subject, and returns any other text unchanged.
 func (e *export) rename(text string) string {
-	if filedUnder(e.from, text) {
+	if belongsTo(e.from, text) {
 		return e.to + text[len(e.from):]
 	}
-	if collection, key, _ := strings.Cut(text, "/"); filedUnder(e.from, key) {
+	if collection, key, _ := strings.Cut(text, "/"); belongsTo(e.from, key) {
 		if _, ok := e.view.Collection(collection); ok {
 			return collection + "/" + e.rename(key)
 		}

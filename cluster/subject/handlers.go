@@ -26,10 +26,10 @@ func Handlers() map[string]Handler {
 	return map[string]Handler{
 		"subject.move":  handler((*Member).Move),
 		"subject.erase": handler((*Member).Erase),
-		"subject.list":  handler((*Member).list),
-		importMethod:    handler((*Member).receive),
-		closeMethod:     handler((*Member).close),
-		partMethod:      handler((*Member).part),
+		"subject.list":  handler((*Member).listClosed),
+		importMethod:    handler((*Member).handleImport),
+		closeMethod:     handler((*Member).handleClose),
+		partMethod:      handler((*Member).receiptPart),
 	}
 }
 
@@ -51,7 +51,7 @@ func handler[Request, Reply any](verb func(*Member, context.Context, Request) (R
 type MoveRequest struct {
 	Subject string `json:"subject"`
 	To      string `json:"to"` // the target region
-	ID      string `json:"id"` // of an earlier reply; a refusal of that move is reported, and no other move begins
+	ID      string `json:"id"` // the ID from an earlier reply; if that move was refused, the refusal is reported and no other move begins
 }
 
 // MoveProgress is the state of a move.
@@ -97,12 +97,13 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
 	r, err := s.record(hash)
 	if err == nil && slices.Contains(r.Links, to) {
-		err = notMoved("region " + to.Region + " did not accept it: " + cmp.Or(r.Refusal, "its new name is closed"))
+		err = notMovedError("region " + to.Region + " did not accept it: " + cmp.Or(r.Refusal, "its new name is closed"))
 	}
 	return r, err
 }
 
-func (m *Member) receive(ctx context.Context, o Offer) (answer *Answer, err error) {
+// handleImport imports or refuses an offer at the target region, and answers once that decision is stable.
+func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err error) {
 	decide := func(s *State) (*fabric.Transaction, error) {
 		t, _, err := s.Import(&o)
 		return t, err
@@ -131,10 +132,10 @@ type EraseRequest struct {
 	Now     bool   `json:"now"` // as in fabric.Erasure
 }
 
-// Erase closes the last name of a subject unless it is closed, and returns the receipt so far.
+// Erase follows a subject's moves to its latest name, closes that name to writes unless it is closed already, and returns the receipt so far.
 func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	e := Erasure{Link: LinkTo(q.Subject), Name: q.Subject, Now: q.Now}
-	p, err := m.close(ctx, e)
+	p, err := m.handleClose(ctx, e)
 	for err == nil && p.Next != (Link{}) {
 		next := Erasure{Link: p.Next, Name: p.NextName, Now: q.Now}
 		if p, err = call[Part](ctx, m, next.Region, closeMethod, next); isDropped(err) {
@@ -148,7 +149,7 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 		return Receipt{}, err
 	}
 	receipt := Collect(e.Link, func(l Link) Part {
-		ctx, cancel := context.WithTimeout(ctx, replyWait)
+		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 		defer cancel()
 		p, err := call[Part](ctx, m, l.Region, partMethod, l)
 		if p.Absent && l != e.Link { // the region was created again or restored, possibly after it was notified
@@ -168,7 +169,8 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	return receipt, nil
 }
 
-func (m *Member) close(ctx context.Context, e Erasure) (Part, error) {
+// handleClose applies an erasure to one name in this region, and returns that name's part of the receipt.
+func (m *Member) handleClose(ctx context.Context, e Erasure) (Part, error) {
 	closed := false
 	err := m.commit(ctx, func(s *State) (*fabric.Transaction, error) {
 		t, err := s.Erase(e)
@@ -181,23 +183,23 @@ func (m *Member) close(ctx context.Context, e Erasure) (Part, error) {
 		err = m.awaitStable(ctx, e.Record)
 	case closed && e.Name != "": // the caller's next query should not find the documents
 		_, err = m.await(ctx, func(s *State) (bool, error) {
-			left, err := removals(s.view, e.Name, 1)
+			left, err := planRemovals(s.view, e.Name, 1)
 			return len(left) == 0, err
 		})
 	}
 	if err != nil {
 		return Part{}, err
 	}
-	return m.part(ctx, e.Link)
+	return m.receiptPart(ctx, e.Link)
 }
 
-func (m *Member) part(ctx context.Context, l Link) (Part, error) {
+func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {
 	return inspect(ctx, m, func(s *State) (Part, error) { return s.Part(l.Record) })
 }
 
-const listPage = 10_000
+const listPageSize = 10_000
 
-// list returns the next page of closed records. The last page is empty.
-func (m *Member) list(ctx context.Context, after string) ([]ClosedRecord, error) {
-	return inspect(ctx, m, func(s *State) ([]ClosedRecord, error) { return s.ClosedRecords(after, listPage) })
+// listClosed returns the next page of closed records. The last page is empty.
+func (m *Member) listClosed(ctx context.Context, after string) ([]ClosedRecord, error) {
+	return inspect(ctx, m, func(s *State) ([]ClosedRecord, error) { return s.ClosedRecords(after, listPageSize) })
 }

@@ -22,9 +22,9 @@ type Member struct {
 }
 
 const (
-	// replyWait is how long a call waits for other members before it reports what it has. Requests have 5 seconds by default.
-	replyWait    = 2 * time.Second
-	maxReplyPoll = 100 * time.Millisecond
+	// replyTimeout is how long a call waits for other members before it reports what it has. Requests have 5 seconds by default.
+	replyTimeout         = 2 * time.Second
+	maxReplyPollInterval = 100 * time.Millisecond
 )
 
 // inspect takes a snapshot of the current state, waits until it is durable, and passes it to read.
@@ -65,11 +65,11 @@ func (m *Member) commit(ctx context.Context, plan func(*State) (*fabric.Transact
 	}
 }
 
-// await polls a condition for up to replyWait.
-func (m *Member) await(ctx context.Context, holds func(*State) (bool, error)) (bool, error) {
-	end := m.Clock.Monotonic() + replyWait
-	for delay := minPoll; ; delay = nextPoll(delay, maxReplyPoll) {
-		if ok, err := inspect(ctx, m, holds); ok || err != nil || m.Clock.Monotonic() >= end {
+// await polls a condition for up to replyTimeout.
+func (m *Member) await(ctx context.Context, condition func(*State) (bool, error)) (bool, error) {
+	deadline := m.Clock.Monotonic() + replyTimeout
+	for delay := minPollInterval; ; delay = nextPoll(delay, maxReplyPollInterval) {
+		if ok, err := inspect(ctx, m, condition); ok || err != nil || m.Clock.Monotonic() >= deadline {
 			return ok, err
 		}
 		if err := env.Sleep(ctx, m.Clock, delay); err != nil {
@@ -79,8 +79,8 @@ func (m *Member) await(ctx context.Context, holds func(*State) (bool, error)) (b
 }
 
 func (m *Member) awaitStable(ctx context.Context, hash string) error {
-	settled, err := m.await(ctx, func(s *State) (bool, error) { return s.Settled(hash) })
-	if err == nil && !settled {
+	stable, err := m.await(ctx, func(s *State) (bool, error) { return s.IsStable(hash) })
+	if err == nil && !stable {
 		return m.notStableError()
 	}
 	return err

@@ -61,7 +61,7 @@ func Refusal(err error) string {
 	return fmt.Sprintf("a document of %s is refused (%s)", e.Collection, e.Code)
 }
 
-func notMoved(reason string) error {
+func notMovedError(reason string) error {
 	return errcode.Fail(errcode.Refused, "the data subject was not moved: %s", reason).WithHelp("It stays where it was. Remove the cause and repeat the move.")
 }
 
@@ -75,7 +75,7 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 		return nil, nil
 	}
 	if r.State == region.Closed && r.To != "" {
-		return nil, notMoved("it is now " + r.To + ", so move that name")
+		return nil, notMovedError("it is now " + r.To + ", so move that name")
 	}
 	if err := (fabric.Scope{Region: s.region}).CheckSubject(s.view, name); err != nil {
 		return nil, err
@@ -85,17 +85,17 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	case err != nil:
 		return nil, err
 	case offer.Refusal != "":
-		return nil, notMoved(offer.Refusal)
+		return nil, notMovedError(offer.Refusal)
 	case len(offer.Documents) == 0:
 		return nil, errcode.Fail(errcode.DocumentNotFound, "region %s has no document of this data subject", s.region)
 	}
 	r.State, r.To = region.Moving, newName
-	return r.store(put(activePrefix+r.hash, task{Name: name})), nil
+	return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
 }
 
-// offer is offerDocuments, but refuses a subject that has messages, points or timers.
-// It reads all streams and time series of the region, which may take longer than a request has.
-func (s *State) offer(name, newName string) (*Offer, error) {
+// buildOffer is like offerDocuments, but refuses a subject that has messages, points or timers. It reads all streams and time
+// series of the region, which may take longer than a request's deadline.
+func (s *State) buildOffer(name, newName string) (*Offer, error) {
 	from := LinkTo(name)
 	found, err := fabric.Erasure{Subjects: []string{from.Record}}.HasMessagesOrPoints(s.view)
 	switch {
@@ -134,19 +134,19 @@ func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 		return nil, &Answer{Imported: r.Arrived, Refusal: r.Refusal}, nil
 	}
 	if r.Refusal = o.Refusal; r.Refusal == "" {
-		writes, err := s.inserts(o.Documents)
+		writes, err := s.importWrites(o.Documents)
 		if err == nil {
 			r.Arrived, r.Links = true, []Link{o.From}
-			return r.store(writes...), nil, nil
+			return r.transaction(writes...), nil, nil
 		}
 		r.Refusal = err.Error()
 	}
 	r.State, r.ClosedMs = region.Closed, s.wallMs
-	return r.store(put(activePrefix+r.hash, task{Name: o.To})), nil, nil
+	return r.transaction(put(activePrefix+r.hash, task{Name: o.To})), nil, nil
 }
 
-// inserts returns the writes of an import, or an obstacle.
-func (s *State) inserts(documents []Document) (writes []fabric.Write, err error) {
+// importWrites returns the writes of an import, or an obstacle.
+func (s *State) importWrites(documents []Document) (writes []fabric.Write, err error) {
 	for _, d := range documents {
 		c, ok := s.view.Collection(d.Collection)
 		if !ok || c.Generation != d.Generation || c.Placement == nil {
@@ -198,8 +198,8 @@ func (s *State) Answered(o *Offer, a *Answer) (*fabric.Transaction, error) {
 	}
 	if a.Imported {
 		r.State, r.Next, r.ClosedMs, r.Refusal = region.Closed, LinkTo(o.To), s.wallMs, ""
-		return r.store(), nil
+		return r.transaction(), nil
 	}
 	r.State, r.To, r.Refusal, r.Links = "", "", a.Refusal, append(r.Links, LinkTo(o.To))
-	return r.store(put(activePrefix+r.hash, task{})), nil
+	return r.transaction(put(activePrefix+r.hash, task{})), nil
 }

@@ -23,7 +23,7 @@ const (
 type Part struct {
 	Link
 	State         string         `json:"state"`
-	Documents     int            `json:"documents"` // that the name had when it was erased
+	Documents     int            `json:"documents"` // the number of documents that the name had when it was erased
 	Confirmations []Confirmation `json:"confirmations,omitempty"`
 	Waiting       []string       `json:"waiting,omitempty"` // members that have not confirmed
 	Evicted       []string       `json:"evicted,omitempty"` // former members, which cannot confirm
@@ -50,7 +50,7 @@ func (s *State) Part(hash string) (Part, error) {
 	if r.State == region.Closed {
 		p.NextName = r.To
 	}
-	if !r.erased() {
+	if !r.isErased() {
 		return p, nil
 	}
 	switch {

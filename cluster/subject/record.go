@@ -30,8 +30,8 @@ type Link struct {
 
 // LinkTo returns the link to the subject with a name.
 func LinkTo(name string) Link {
-	of, _ := region.OfKey(name)
-	return Link{Region: of, Record: region.RecordKey(name)}
+	regionName, _ := region.OfKey(name)
+	return Link{Region: regionName, Record: region.RecordKey(name)}
 }
 
 // record is the stored state of a subject.
@@ -44,11 +44,11 @@ type record struct {
 	Next    Link   `json:"next,omitzero"`     // where the subject moved
 	Links   []Link `json:"links,omitempty"`   // where it came from, and where it was refused
 	Arrived bool   `json:"arrived,omitempty"` // an import created it
-	Refusal string `json:"refusal,omitempty"` // of this name's import, or of its last move
+	Refusal string `json:"refusal,omitempty"` // why this name's import, or its last move, was refused
 	Problem string `json:"problem,omitempty"` // why the last step failed
 
 	ClosedMs  int64          `json:"closed,omitempty"`
-	Documents int            `json:"documents,omitempty"` // that the name had when it was erased
+	Documents int            `json:"documents,omitempty"` // the number of documents that the name had when it was erased
 	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the log's retention to pass
 	Notified  bool           `json:"notified,omitempty"`  // the Links know of the erasure, and of Now
 	Removed   bool           `json:"removed,omitempty"`   // documents and name are gone
@@ -60,7 +60,7 @@ type record struct {
 	stamp clock.Stamp
 }
 
-func (r *record) erased() bool { return r.State == region.Closed && r.To == "" }
+func (r *record) isErased() bool { return r.State == region.Closed && r.To == "" }
 
 // task is the document under activePrefix.
 type task struct {
@@ -119,8 +119,8 @@ func (s *State) record(hash string) (*record, error) {
 	return r, err
 }
 
-// listed returns the keys of reserved.Confirmations that have a prefix, without it.
-func (s *State) listed(prefix string) (keys []string, err error) {
+// keysWithPrefix returns the keys of reserved.Confirmations that begin with prefix, with the prefix removed.
+func (s *State) keysWithPrefix(prefix string) (keys []string, err error) {
 	if _, ok := s.view.Collection(reserved.Confirmations); !ok {
 		return nil, nil
 	}
@@ -139,8 +139,8 @@ func (s *State) isHome(hash string) (bool, error) {
 	return home == s.self, err
 }
 
-// store returns the transaction that writes the record after a successful step, with other writes.
-func (r *record) store(with ...fabric.Write) *fabric.Transaction {
+// transaction returns the transaction that writes the record after a successful step, with other writes.
+func (r *record) transaction(with ...fabric.Write) *fabric.Transaction {
 	r.Problem = ""
 	return &fabric.Transaction{Writes: append([]fabric.Write{r.write()}, with...), IgnoreSubjects: true}
 }

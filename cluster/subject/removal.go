@@ -9,18 +9,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// One removal ends after this many writes, or bytes of documents.
+// These limit the writes and the document bytes of one transaction of removals.
 const (
-	removalWrites = 10_000
-	removalBytes  = 32 << 20
+	maxRemovalWrites = 10_000
+	maxRemovalBytes  = 32 << 20
 )
 
-// removals returns the next writes that remove a subject's documents. Edges of other subjects that touch it are removed too, and
+// planRemovals returns the next writes that remove a subject's documents. Edges of other subjects that touch it are removed too, and
 // their declared references to it become null.
-func removals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
+func planRemovals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
 	b := removalBatch{view: v, name: name, limit: limit, planned: map[documentID]bool{}}
 	err := b.fill()
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopScan) {
 		err = nil
 	}
 	return append(b.updates, b.removals...), err
@@ -61,9 +61,9 @@ func (b *removalBatch) addRoot(c *fabric.Collection, key string) error {
 	return nil
 }
 
-func (b *removalBatch) full() bool {
+func (b *removalBatch) isFull() bool {
 	writes := len(b.updates) + len(b.removals)
-	return writes >= b.limit || writes > 0 && b.bytes >= removalBytes
+	return writes >= b.limit || writes > 0 && b.bytes >= maxRemovalBytes
 }
 
 // add plans the removal of a document after those that refer to it. planned is false if it is part of a cycle.
@@ -72,13 +72,13 @@ func (b *removalBatch) add(c *fabric.Collection, key string) (planned bool, err 
 	if planned, visited := b.planned[id]; visited {
 		return planned, nil
 	}
-	if b.full() {
-		return false, errEnough
+	if b.isFull() {
+		return false, errStopScan
 	}
 	b.planned[id], planned = false, true
 	for _, f := range c.ReferencedBy {
 		if err := eachReferrer(b.view, f, key, func(child string) error {
-			released, err := b.release(f, child)
+			released, err := b.removeReference(f, child)
 			planned = planned && released
 			return err
 		}); err != nil {
@@ -100,9 +100,9 @@ func (b *removalBatch) add(c *fabric.Collection, key string) (planned bool, err 
 	return planned, err
 }
 
-// release plans the write that ends one reference.
-func (b *removalBatch) release(f *schema.ForeignKey, child string) (planned bool, err error) {
-	if filedUnder(b.name, child) || f.From.Type == fabric.EdgeCollection && (f.Field == "_from" || f.Field == "_to") {
+// removeReference plans the write that ends one reference.
+func (b *removalBatch) removeReference(f *schema.ForeignKey, child string) (planned bool, err error) {
+	if belongsTo(b.name, child) || f.From.Type == fabric.EdgeCollection && (f.Field == "_from" || f.Field == "_to") {
 		return b.add(f.From, child)
 	}
 	d, found, err := b.view.Get(f.From.Name, child)
@@ -111,8 +111,8 @@ func (b *removalBatch) release(f *schema.ForeignKey, child string) (planned bool
 		return false, err
 	case !found: // it has expired
 		return b.add(f.From, child)
-	case b.full():
-		return false, errEnough
+	case b.isFull():
+		return false, errStopScan
 	}
 	path, _, err := schema.FieldPath(f.Field)
 	w := fabric.NewWrite(fabric.Update, f.From.Name, child, patchAt(path, value.Null()))

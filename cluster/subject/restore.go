@@ -22,7 +22,7 @@ func (b Restored) Erase(ctx context.Context, hashes []string) error {
 	if err := errors.Join(reserved.Ensure(ctx, b.Fabric, reserved.Subjects), reserved.Ensure(ctx, b.Fabric, reserved.Confirmations)); err != nil {
 		return err
 	}
-	names, err := b.names(hashes)
+	names, err := b.findNames(hashes)
 	if err != nil {
 		return err
 	}
@@ -40,8 +40,8 @@ func (b Restored) Erase(ctx context.Context, hashes []string) error {
 	return nil
 }
 
-// names finds the names of those subjects that have documents, in one scan.
-func (b Restored) names(hashes []string) (map[string]string, error) {
+// findNames finds the names of those subjects that have documents, in one scan.
+func (b Restored) findNames(hashes []string) (map[string]string, error) {
 	v := b.Fabric.View()
 	writes, err := fabric.Erasure{Subjects: hashes}.Removals(v, math.MaxInt)
 	names := map[string]string{}
@@ -53,28 +53,29 @@ func (b Restored) names(hashes []string) (map[string]string, error) {
 	return names, errors.Join(err, v.Close())
 }
 
+// step plans the next transaction of a subject's erasure, and reports whether another must follow.
 func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err error) {
 	s := openView(b.Fabric.Core(), b.Fabric.Scope.Region, b.WallMs)
 	defer s.Close()
 	r, err := s.record(hash)
 	var writes []fabric.Write
 	if err == nil && name != "" {
-		writes, err = removals(s.view, name, removalWrites)
+		writes, err = planRemovals(s.view, name, maxRemovalWrites)
 	}
 	if err != nil {
 		return nil, false, err
 	}
-	if !r.erased() {
+	if !r.isErased() {
 		r.State, r.To, r.Refusal, r.ClosedMs = region.Closed, "", "", b.WallMs
 		if r.Documents, err = countDocuments(s.view, name); err != nil {
 			return nil, false, err
 		}
 	}
 	if len(writes) > 0 {
-		return r.store(writes...), true, nil
+		return r.transaction(writes...), true, nil
 	}
 	r.Round, r.Confirmed, r.Removed, r.Now, r.Notified = r.Round+1, nil, true, true, false
-	return r.store(put(activePrefix+hash, task{}), put(purgePrefix+hash, struct{}{})), false, nil
+	return r.transaction(put(activePrefix+hash, task{}), put(purgePrefix+hash, struct{}{})), false, nil
 }
 
 // Purged reports whether all members have confirmed the purge of a subject, and whether the subject lives on in another region.
@@ -83,5 +84,5 @@ func (s *State) Purged(hash string) (purged, moved bool, err error) {
 	if err != nil {
 		return false, false, err
 	}
-	return len(r.Confirmed) > 0, !r.erased(), nil
+	return len(r.Confirmed) > 0, !r.isErased(), nil
 }

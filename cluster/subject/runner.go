@@ -15,23 +15,23 @@ import (
 )
 
 const (
-	concurrentSteps = 16 // bounds the memory of offers and removals
-	stepTimeout     = time.Minute
-	minPoll         = 10 * time.Millisecond
-	maxStepPoll     = 2 * time.Second
-	maxPurgePoll    = time.Minute
-	// purgePause lets subjects share a pass over the region.
+	maxConcurrentSteps   = 16 // bounds the memory of offers and removals
+	stepTimeout          = time.Minute
+	minPollInterval      = 10 * time.Millisecond
+	maxStepPollInterval  = 2 * time.Second
+	maxPurgePollInterval = time.Minute
+	// purgePause delays a purge, so that several subjects can share one pass over the region.
 	purgePause = 100 * time.Millisecond
 )
 
-// Runner takes the steps of one member of a region.
+// Runner carries out the moves, erasures and purges of data subjects at one member of a region.
 type Runner struct {
 	Member
 	// Purge removes subjects from the files of the location. It returns those that are gone, and what the others wait for.
 	Purge func(context.Context, fabric.Erasure) (done []string, waitsFor string, err error)
 	Log   *slog.Logger
 
-	waitsFor map[bool]string // as last logged, by Erasure.Now
+	lastWaitReason map[bool]string // as last logged, by Erasure.Now
 }
 
 // Run works until the context ends. It sets no timer while no subject is pending.
@@ -41,10 +41,10 @@ func (r *Runner) Run(ctx context.Context) {
 	workers.Go(func() { r.purgeLoop(ctx) })
 	wake, ended := make(chan struct{}, 1), make(chan string)
 	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)()
-	running, slots := map[string]bool{}, make(chan struct{}, concurrentSteps)
+	running, slots := map[string]bool{}, make(chan struct{}, maxConcurrentSteps)
 	for {
 		active, err := inspect(ctx, &r.Member, (*State).Active)
-		if err != nil && env.Sleep(ctx, r.Clock, maxStepPoll) == nil {
+		if err != nil && env.Sleep(ctx, r.Clock, maxStepPollInterval) == nil {
 			continue
 		}
 		for _, hash := range slices.DeleteFunc(active, func(hash string) bool { return running[hash] }) {
@@ -68,7 +68,9 @@ func (r *Runner) Run(ctx context.Context) {
 }
 
 // nextPoll lengthens a wait slowly, so that polling adds at most a quarter to the time that a condition takes.
-func nextPoll(last, most time.Duration) time.Duration { return min(max(last+last/4, minPoll), most) }
+func nextPoll(last, limit time.Duration) time.Duration {
+	return min(max(last+last/4, minPollInterval), limit)
+}
 
 // drive takes the steps of one record while it is active.
 func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
@@ -77,7 +79,7 @@ func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 		step, err := inspect(ctx, &r.Member, func(s *State) (Step, error) { return s.Step(hash) })
 		progressed := false
 		if err == nil {
-			progressed, err = r.take(ctx, hash, step)
+			progressed, err = r.execute(ctx, hash, step)
 		}
 		<-slots
 		switch {
@@ -87,15 +89,15 @@ func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 			delay = 0
 			continue
 		case err != nil && ctx.Err() == nil && !isStale(err):
-			delay = max(delay, maxStepPoll/8)
-			_ = r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.failed(hash, problemOf(err)) })
+			delay = max(delay, maxStepPollInterval/8)
+			_ = r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.recordFailure(hash, problemOf(err)) })
 		}
-		delay = nextPoll(delay, maxStepPoll)
+		delay = nextPoll(delay, maxStepPollInterval)
 		_ = env.Sleep(ctx, r.Clock, delay)
 	}
 }
 
-func (r *Runner) take(ctx context.Context, hash string, step Step) (progressed bool, err error) {
+func (r *Runner) execute(ctx context.Context, hash string, step Step) (progressed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	switch {
@@ -140,7 +142,7 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 	wake := make(chan struct{}, 1)
 	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)()
 	defer r.Fabric.Observers().Watch(reserved.Subjects, wake)()
-	r.waitsFor = map[bool]string{}
+	r.lastWaitReason = map[bool]string{}
 	var swept map[string]bool
 	for delay := purgePause; ctx.Err() == nil; {
 		var sweepErr error
@@ -158,7 +160,7 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 			delay = purgePause
 			_ = env.Sleep(ctx, r.Clock, purgePause)
 		case <-timer.C():
-			delay = nextPoll(delay, maxPurgePoll)
+			delay = nextPoll(delay, maxPurgePollInterval)
 		case <-ctx.Done():
 		}
 		timer.Stop()
@@ -167,7 +169,7 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 
 // sweep runs fabric.Erasure.Sweep for the pending erasures that are not swept yet. earlier is the result of the previous call.
 func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string]bool, error) {
-	erased, err := inspect(ctx, &r.Member, (*State).removing)
+	erased, err := inspect(ctx, &r.Member, (*State).activeErasures)
 	swept := map[string]bool{}
 	for _, hash := range erased {
 		swept[hash] = true
@@ -183,18 +185,18 @@ func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string
 
 func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 	var due []Purge
-	var endings []*fabric.Transaction // these finish the purges that all members have confirmed
+	var completions []*fabric.Transaction // these finish the purges that all members have confirmed
 	core := r.Fabric.Core()
 	hashes, err := inspect(ctx, &r.Member, func(s *State) (_ []string, err error) {
-		if due, endings, err = s.Purges(); err != nil {
+		if due, completions, err = s.Purges(); err != nil {
 			return nil, err
 		}
-		return s.listed(purgePrefix)
+		return s.keysWithPrefix(purgePrefix)
 	})
 	if err != nil {
 		return true, err
 	}
-	for _, t := range endings {
+	for _, t := range completions {
 		if _, err := r.Fabric.Commit(ctx, *t); err != nil && !isStale(err) {
 			return true, err
 		}
@@ -214,15 +216,15 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 	if len(hashes) == 0 {
 		return nil
 	}
-	gone, waitsFor, err := r.Purge(ctx, fabric.Erasure{Subjects: hashes, Now: now})
+	purged, waitsFor, err := r.Purge(ctx, fabric.Erasure{Subjects: hashes, Now: now})
 	if err != nil {
 		return err
 	}
-	if waitsFor != "" && waitsFor != r.waitsFor[now] {
-		r.waitsFor[now] = waitsFor
+	if waitsFor != "" && waitsFor != r.lastWaitReason[now] {
+		r.lastWaitReason[now] = waitsFor
 		r.Log.Info("the purge of closed data subjects waits", "for", waitsFor)
 	}
-	for batch := range slices.Chunk(gone, removalWrites) {
+	for batch := range slices.Chunk(purged, maxRemovalWrites) {
 		var done []Purge
 		for _, hash := range batch {
 			done = append(done, byHash[hash])

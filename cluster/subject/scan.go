@@ -17,11 +17,11 @@ import (
 // These scans read the store, because an erasure must also find what a fabric.View hides: expired documents, and orphans (documents
 // whose foreign key refers to a missing one).
 
-// errEnough ends a scan early.
-var errEnough = errors.New("the scan has found enough")
+// errStopScan ends a scan early.
+var errStopScan = errors.New("the scan has found enough")
 
-// filedUnder reports whether a key belongs to the subject with a name.
-func filedUnder(name, key string) bool {
+// belongsTo reports whether a key belongs to the subject with a name.
+func belongsTo(name, key string) bool {
 	rest, ok := strings.CutPrefix(key, name)
 	return ok && (rest == "" || rest[0] == ':')
 }
@@ -78,11 +78,11 @@ func findName(v *fabric.View, hash string) (name string, err error) {
 		err := scan(v, space, layout.End(space), func(key, _ []byte) error {
 			previous := name
 			if name, _ = region.SubjectOf(string(key[len(space):])); name != previous && region.RecordKey(name) == hash {
-				return errEnough
+				return errStopScan
 			}
 			return nil
 		})
-		if errors.Is(err, errEnough) {
+		if errors.Is(err, errStopScan) {
 			return name, nil
 		} else if err != nil {
 			return "", err
@@ -110,7 +110,7 @@ func eachIndexed(v *fabric.View, x *fabric.Index, visit func(key string) error, 
 }
 
 func eachReferrer(v *fabric.View, f *schema.ForeignKey, key string, visit func(key string) error) error {
-	forms := f.Forms(key)
+	forms := f.ReferenceValues(key)
 	return eachIndexed(v, f.Index, visit, value.AppendKey(nil, forms[0]), value.AppendKey(nil, forms[1]))
 }
 
@@ -130,7 +130,7 @@ func eachEdgeOfOthers(v *fabric.View, placed []*fabric.Collection, name string, 
 			continue
 		}
 		if err := eachIndexed(v, &x, func(key string) error {
-			if filedUnder(name, key) {
+			if belongsTo(name, key) {
 				return nil
 			}
 			return visit(edges, key)

@@ -7,26 +7,26 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Step is what a member does next for a subject. At most one field is set; none means that it waits.
+// Step is the next action of a region's member in moving or erasing a data subject. At most one field is set; none means that it waits.
 type Step struct {
 	Commit *fabric.Transaction
 	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to Answered
-	Notify []Erasure // the caller passes each to Erase at its region, and calls Notified when all are Settled there
+	Notify []Erasure // the caller passes each to Erase at its region, and calls Notified when all are stable there
 	Done   bool      // the subject is no longer active
 }
 
-// Active lists the records whose homes have steps to take.
-func (s *State) Active() ([]string, error) { return s.listed(activePrefix) }
+// Active returns the hashes of the subjects whose move or erasure has steps left. Only the home of a subject's record takes those steps.
+func (s *State) Active() ([]string, error) { return s.keysWithPrefix(activePrefix) }
 
-// removing lists the erased subjects that are active.
-func (s *State) removing() (hashes []string, err error) {
+// activeErasures returns the hashes of the erased subjects that are still active.
+func (s *State) activeErasures() (hashes []string, err error) {
 	active, err := s.Active()
 	for _, hash := range active {
 		r, err := s.record(hash)
 		if err != nil {
 			return nil, err
 		}
-		if r.erased() {
+		if r.isErased() {
 			hashes = append(hashes, hash)
 		}
 	}
@@ -44,37 +44,38 @@ func (s *State) Step(hash string) (step Step, err error) {
 	}
 	r, err := s.record(hash)
 	var unplaced []fabric.Write // retained messages, and the timers and pending output that a move leaves behind
-	if err == nil && r.State == region.Closed && (!r.Removed || r.erased() && r.Next != Link{}) {
-		unplaced, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, removalWrites)
+	if err == nil && r.State == region.Closed && (!r.Removed || r.isErased() && r.Next != Link{}) {
+		unplaced, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, maxRemovalWrites)
 	}
 	switch {
 	case err != nil:
 	case len(unplaced) > 0:
-		step.Commit = r.store(unplaced...)
+		step.Commit = r.transaction(unplaced...)
 	case r.State == region.Moving:
 		if s.Stable.Covers(r.stamp) {
-			step.Offer, err = s.offer(t.Name, r.To)
+			step.Offer, err = s.buildOffer(t.Name, r.To)
 		}
 	case r.State == region.Closed && !r.Removed:
-		step.Commit, err = s.removal(r, t.Name)
-	case r.erased() && !r.Notified && len(r.Links) > 0:
+		step.Commit, err = s.planRemoval(r, t.Name)
+	case r.isErased() && !r.Notified && len(r.Links) > 0:
 		for _, link := range r.Links {
 			step.Notify = append(step.Notify, Erasure{Link: link, Now: r.Now, Earlier: true})
 		}
 	default:
-		step.Commit = r.store(remove(activePrefix + hash))
+		step.Commit = r.transaction(remove(activePrefix + hash))
 	}
 	return step, err
 }
 
-// removal removes documents of a closed subject. A concurrent update brings a removed document back, so the name is dropped only
-// when the last removal is stable and nothing is left.
-func (s *State) removal(r *record, name string) (*fabric.Transaction, error) {
+// planRemoval returns the next transaction that removes the documents of a closed (erased or moved) subject, or nil to wait. A
+// concurrent update brings a removed document back, so the subject's name is dropped only when the last removal is stable and
+// nothing is left.
+func (s *State) planRemoval(r *record, name string) (*fabric.Transaction, error) {
 	if name != "" {
-		if writes, err := removals(s.view, name, removalWrites); err != nil {
+		if writes, err := planRemovals(s.view, name, maxRemovalWrites); err != nil {
 			return nil, err
 		} else if len(writes) > 0 {
-			return r.store(writes...), nil
+			return r.transaction(writes...), nil
 		}
 	}
 	if !s.Stable.Covers(r.stamp) {
@@ -84,24 +85,24 @@ func (s *State) removal(r *record, name string) (*fabric.Transaction, error) {
 		if name, err := findName(s.view, r.hash); err != nil {
 			return nil, err
 		} else if name != "" {
-			return r.store(put(activePrefix+r.hash, task{Name: name})), nil
+			return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
 		}
 	}
 	r.Removed = true
-	return r.store(put(activePrefix+r.hash, task{}), put(purgePrefix+r.hash, struct{}{})), nil
+	return r.transaction(put(activePrefix+r.hash, task{}), put(purgePrefix+r.hash, struct{}{})), nil
 }
 
 // Erasure asks a region to erase a subject.
 type Erasure struct {
 	Link
-	Name string `json:"name,omitempty"` // spares the search for it
+	Name string `json:"name,omitempty"` // optional; saves a search for the name by its hash
 	Now  bool   `json:"now,omitempty"`  // the purge does not wait for the log's retention to pass
 	// Earlier says that this is an earlier name of a subject whose erasure is stable. Without it, a moved name is left alone,
 	// and the caller follows Part.Next.
 	Earlier bool `json:"earlier,omitempty"`
 }
 
-// Erase closes a subject. It can be repeated.
+// Erase returns the transaction that closes a subject and starts its erasure, or nil if there is nothing to do. It is idempotent.
 func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	r, err := s.record(e.Record)
 	if err != nil {
@@ -116,7 +117,7 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 		return nil, errcode.Fail(errcode.SubjectMoving, "the data subject is moving out of region %s, and can be erased afterwards", s.region)
 	case r.Next != Link{} && !e.Earlier:
 		return nil, nil
-	case !r.erased() || r.Version == 0: // a restore writes records without a version
+	case !r.isErased() || r.Version == 0: // a restore writes records without a version
 		if r.State != region.Closed {
 			t.Name = e.Name
 			if r.Documents, err = countDocuments(s.view, e.Name); err != nil {
@@ -133,27 +134,27 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	if r.Removed && len(r.Confirmed) == 0 {
 		writes = append(writes, put(purgePrefix+r.hash, struct{}{}))
 	}
-	return r.store(writes...), nil
+	return r.transaction(writes...), nil
 }
 
-// Settled reports whether a record is stable, so that no eviction can undo it.
-func (s *State) Settled(hash string) (bool, error) {
+// IsStable reports whether a record is stable, so that no eviction can undo it.
+func (s *State) IsStable(hash string) (bool, error) {
 	r, err := s.record(hash)
 	return err == nil && r.rev != "" && s.Stable.Covers(r.stamp), err
 }
 
-// Notified records that all erasures of Step.Notify, which had this value of Now, are settled.
+// Notified returns the transaction which records that all erasures of Step.Notify are stable. now is the Erasure.Now that they had.
 func (s *State) Notified(hash string, now bool) (*fabric.Transaction, error) {
 	r, err := s.record(hash)
-	if err != nil || !r.erased() || r.Notified || r.Now != now {
+	if err != nil || !r.isErased() || r.Notified || r.Now != now {
 		return nil, err
 	}
 	r.Notified = true
-	return r.store(), nil
+	return r.transaction(), nil
 }
 
-// failed stores why a step failed, for the progress that any member reports.
-func (s *State) failed(hash, problem string) (*fabric.Transaction, error) {
+// recordFailure returns the transaction that stores why a step failed, so that any member can report it with the progress.
+func (s *State) recordFailure(hash, problem string) (*fabric.Transaction, error) {
 	r, err := s.record(hash)
 	if err != nil || r.rev == "" || r.Problem == problem {
 		return nil, err

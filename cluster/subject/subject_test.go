@@ -165,7 +165,7 @@ func (w *world) stepsWithRestarts() {
 			for _, hash := range active {
 				step, err := inspect(w.Context(), &s.Member, func(s *State) (Step, error) { return s.Step(hash) })
 				w.check(err)
-				_, _ = s.runner().take(w.Context(), hash, step) // a call fails until the next restart has made its effect stable
+				_, _ = s.runner().execute(w.Context(), hash, step) // a call fails until the next restart has made its effect stable
 			}
 			_, err = s.runner().purgeRound(w.Context())
 			if w.check(err); w.eu.dump(true)+w.us.dump(true) != before {
@@ -183,7 +183,7 @@ func TestRestartAtEveryStep(t *testing.T) {
 		w.stepsWithRestarts()
 		w.eu.want()
 		w.us.want(`orders us:new:1 {"of":"us:new"}`, `people us:new {"mail":"a","region":"us"}`)
-		_, err := w.us.close(w.Context(), Erasure{Link: LinkTo("us:new"), Now: true}) // by its hash, as a restore does
+		_, err := w.us.handleClose(w.Context(), Erasure{Link: LinkTo("us:new"), Now: true}) // by its hash, as a restore does
 		w.check(err)
 		w.stepsWithRestarts()
 		w.us.want()
@@ -201,7 +201,7 @@ func TestRemovalInBatchesKeepsReferences(t *testing.T) {
 			`orders eu:ana:3 {"of":"eu:ana","pair":"eu:ana:1"}`, `orders eu:ana:4 {"of":"eu:ana","pair":"eu:ana:1"}`))
 		for range 4 {
 			w.check(w.eu.commit(w.Context(), func(s *State) (*fabric.Transaction, error) {
-				writes, err := removals(s.view, "eu:ana", 1)
+				writes, err := planRemovals(s.view, "eu:ana", 1)
 				return &fabric.Transaction{Writes: writes}, err
 			}))
 		}
@@ -279,7 +279,7 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 		}
 		_, err := evicted.Fabric.Commit(ctx, mixed)
 		w.check(err)
-		_, _ = evicted.receive(ctx, Offer{To: "eu:new", Documents: []Document{{Collection: "people", Generation: 1, Key: "eu:new", Text: []byte(`{"region":"eu"}`)}}})
+		_, _ = evicted.handleImport(ctx, Offer{To: "eu:new", Documents: []Document{{Collection: "people", Generation: 1, Key: "eu:new", Text: []byte(`{"region":"eu"}`)}}})
 		if !strings.Contains(evicted.dump(false), "eu:new") {
 			w.Fatal("the evicted location has not imported")
 		}

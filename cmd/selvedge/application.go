@@ -84,7 +84,7 @@ func (p *projectCommands) initCommand() *cobra.Command {
 	return c
 }
 
-// quoteFolder makes a folder one word of a command.
+// quoteFolder quotes a path, if necessary, for a shell command that is shown to the user.
 func quoteFolder(dir string) string {
 	if strings.ContainsAny(dir, " '()&") {
 		return `"` + dir + `"`
@@ -197,7 +197,7 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 	if p.dryRun {
 		return p.reportDryRun(report)
 	}
-	if err := target.Permit(report.Changes); err != nil {
+	if err := target.CheckDestructive(report.Changes); err != nil {
 		return cmp.Or(p.app.print(report, func(io.Writer) { report.writeDiff(p.app.data()) }), err)
 	}
 	if p.app.flags.output == outputTable {
@@ -207,9 +207,9 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 	if report.UpToDate == "" || len(report.Changes) > 0 { // even without changes, an apply records which objects the project declares
 		result, err = deployment.Apply(ctx)
 	}
-	foreseen := deploy.Warnings(report.Changes)
+	diffWarnings := deploy.Warnings(report.Changes)
 	for _, warning := range deploy.Warnings(result.Changes) {
-		if !slices.Contains(foreseen, warning) {
+		if !slices.Contains(diffWarnings, warning) {
 			fmt.Fprintln(p.app.err, "warning:", warning)
 		}
 	}
@@ -264,7 +264,7 @@ func (p *projectCommands) pull(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	if sources := files.Supersedes(dir); len(sources) > 0 {
+	if sources := files.SupersededSources(dir); len(sources) > 0 {
 		return advise(fmt.Errorf("nothing was written to %s, because the fabric has only the bundles of these sources: %s", dir, strings.Join(sources, ", ")),
 			"--force does not replace sources; pull into a new folder and compare")
 	}

@@ -10,14 +10,14 @@ import (
 )
 
 // attributeFlags are the flags --attribute and --attribute-json.
-type attributeFlags struct{ texts, values []string }
+type attributeFlags struct{ texts, jsonValues []string }
 
 func (f *attributeFlags) bind(c *cobra.Command, example string) {
 	c.Flags().StringArrayVar(&f.texts, "attribute", nil, "NAME=TEXT for the conditions of roles, such as "+example)
-	c.Flags().StringArrayVar(&f.values, "attribute-json", nil, "NAME=JSON for a number, a boolean or an array, such as clearance=1")
+	c.Flags().StringArrayVar(&f.jsonValues, "attribute-json", nil, "NAME=JSON for a number, a boolean or an array, such as clearance=1")
 }
 
-func (f *attributeFlags) read() (map[string]any, error) {
+func (f *attributeFlags) parse() (map[string]any, error) {
 	out := map[string]any{}
 	for _, flag := range f.texts {
 		name, text, ok := strings.Cut(flag, "=")
@@ -26,7 +26,7 @@ func (f *attributeFlags) read() (map[string]any, error) {
 		}
 		out[name] = text
 	}
-	for _, flag := range f.values {
+	for _, flag := range f.jsonValues {
 		name, text, _ := strings.Cut(flag, "=")
 		if name == "" || !json.Valid([]byte(text)) {
 			return nil, usagef("--attribute-json %s: want NAME=JSON, as in clearance=1; a text goes into --attribute", flag)
@@ -54,6 +54,6 @@ func (f *assignmentFlags) read(c *cobra.Command) (client.Assignment, error) {
 	if c.Flags().Changed("role") && len(f.roles) == 0 { // an empty shell variable must not give all rights
 		return client.Assignment{}, usagef("--role is empty: name a role")
 	}
-	attributes, err := f.attributes.read()
+	attributes, err := f.attributes.parse()
 	return client.Assignment{Roles: f.roles, Attributes: attributes}, err
 }

@@ -69,7 +69,7 @@ func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, 
 	shown := map[string]int64{}
 	for i := range list {
 		shown[list[i].Key] = list[i].Count
-		if err := a.showEntry(&list[i]); err != nil {
+		if err := a.printAuditEntry(&list[i]); err != nil {
 			return err
 		}
 	}
@@ -99,7 +99,7 @@ func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, 
 			if known && count == e.Count || q.User != "" && q.User != e.User || q.Operation != "" && q.Operation != e.Operation {
 				continue
 			}
-			if err := a.showEntry(&e); err != nil {
+			if err := a.printAuditEntry(&e); err != nil {
 				return err
 			}
 		}
@@ -107,8 +107,8 @@ func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, 
 	return nil
 }
 
-// showEntry writes one line.
-func (a *app) showEntry(e *client.AuditEntry) error {
+// printAuditEntry prints one entry in the chosen output format.
+func (a *app) printAuditEntry(e *client.AuditEntry) error {
 	if a.flags.output != outputTable {
 		text, err := json.Marshal(e)
 		if err != nil {
@@ -121,25 +121,25 @@ func (a *app) showEntry(e *client.AuditEntry) error {
 		_, err = fmt.Fprintf(a.data(), "%s\n", text)
 		return err
 	}
-	_, err := io.WriteString(a.out, strings.Join(plain([]string{entryLine(e)}), "")+"\n")
+	_, err := io.WriteString(a.out, strings.Join(plain([]string{formatAuditEntry(e)}), "")+"\n")
 	return err
 }
 
-// entryLine formats the actor, action, target and address of an entry.
-func entryLine(e *client.AuditEntry) string {
-	who := e.User
-	if who == "" {
-		who = "somebody"
+// formatAuditEntry formats the actor, action, target and address of an entry.
+func formatAuditEntry(e *client.AuditEntry) string {
+	actor := e.User
+	if actor == "" {
+		actor = "somebody"
 	}
 	if e.APIKey != "" {
-		who += " (key " + e.APIKey + ")"
+		actor += " (key " + e.APIKey + ")"
 	}
 	if e.Subject != "" {
-		who += " (" + e.Subject + ")"
+		actor += " (" + e.Subject + ")"
 	} else if e.Ticket {
-		who += " (ticket)"
+		actor += " (ticket)"
 	}
-	line := fmt.Sprintf("%s  %-8s %-7s  %s  %s", e.Time, e.Location, e.Outcome, who, e.Operation)
+	line := fmt.Sprintf("%s  %-8s %-7s  %s  %s", e.Time, e.Location, e.Outcome, actor, e.Operation)
 	for _, part := range []string{e.Collection, e.Name} {
 		if part != "" {
 			line += " " + part

@@ -21,7 +21,7 @@ type bucketFlags struct {
 
 const bucketHelp = "Credentials for s3://BUCKET/PATH come from $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, or from the credentials file of AWS."
 
-func (b *bucketFlags) add(c *cobra.Command) {
+func (b *bucketFlags) bind(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&b.store.S3.Endpoint, "endpoint", "", "URL of the object store ($AWS_ENDPOINT_URL)")
 	f.StringVar(&b.store.S3.Region, "region", "", "region of the bucket ($AWS_REGION)")
@@ -29,8 +29,8 @@ func (b *bucketFlags) add(c *cobra.Command) {
 	f.StringVar(&b.location, "location", "", "location whose backup to read, if the path has those of several")
 }
 
-// checkSource refuses an invalid address, and for a folder the flags that need an object store.
-func checkSource(cmd *cobra.Command, source string, moreFlags ...string) error {
+// checkBackupSource refuses an invalid address, and for a folder the flags that need an object store.
+func checkBackupSource(cmd *cobra.Command, source string, moreFlags ...string) error {
 	if !s3.IsURL(source) {
 		return refuseFlags(cmd, "needs a backup at s3://BUCKET/PATH, not a folder", append(moreFlags, "endpoint", "region", "backup-key-file", "location")...)
 	}

@@ -13,7 +13,7 @@ import (
 // pollInterval is the time between two requests for a location's progress.
 const pollInterval = 250 * time.Millisecond
 
-// poll calls check at intervals, the first time after one interval. stop returns when check has ended.
+// poll calls check in the background after every interval. stop cancels it, and waits for a running check to return.
 func poll(ctx context.Context, interval time.Duration, check func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

@@ -83,7 +83,7 @@ func (a *app) promiseAddCommand() *cobra.Command {
 			}
 			coll, err := c.Properties(cmd.Context(), args[0])
 			if err == nil {
-				coll, err = a.declare(cmd.Context(), c, args[0], withPromises(&coll, &added), nil)
+				coll, err = a.updatePromises(cmd.Context(), c, args[0], withPromises(&coll, &added), nil)
 			}
 			if err == nil && wait > 0 {
 				coll, err = a.awaitActive(cmd.Context(), c, coll, wait)
@@ -94,7 +94,7 @@ func (a *app) promiseAddCommand() *cobra.Command {
 			return a.printPromises(coll.Promises)
 		},
 	})
-	flags.addPromises(c)
+	flags.bindPromises(c)
 	c.Flags().DurationVar(&wait, "wait", 5*time.Minute, "how long to wait until the promises are active; 0 does not wait")
 	return c
 }
@@ -140,8 +140,8 @@ func union[T any](list, extra []T, equal func(a, b T) bool) []T {
 	return list
 }
 
-// declare sends a change of promises. It prints the warnings of the server, except those about the promises that were to be dropped.
-func (a *app) declare(ctx context.Context, c *client.Client, name string, change map[string]any, dropped []string) (client.Collection, error) {
+// updatePromises sends a change of promises. It prints the warnings of the server, except those about the promises that were to be dropped.
+func (a *app) updatePromises(ctx context.Context, c *client.Client, name string, change map[string]any, dropped []string) (client.Collection, error) {
 	stop := a.reportProgress(ctx, func(ctx context.Context) string {
 		return cmp.Or(indexProgress(ctx, c, name), "checking the documents of "+name)
 	})
@@ -205,7 +205,7 @@ func (a *app) promiseDropCommand() *cobra.Command {
 					return advise(fmt.Errorf("collection %s has no promise %q", name, promise), "selvedge collection promise list %s shows the names", name)
 				}
 			}
-			if coll, err = a.declare(cmd.Context(), c, name, withoutPromises(&coll.Invariants, dropped), dropped); err != nil {
+			if coll, err = a.updatePromises(cmd.Context(), c, name, withoutPromises(&coll.Invariants, dropped), dropped); err != nil {
 				return fmt.Errorf("collection %s: %w", name, err)
 			}
 			return a.printPromises(coll.Promises)

@@ -20,11 +20,11 @@ const (
 	definitionVersion = 1
 	// definitionSuffix is appended to the name of an export to name its
 	// definition file.
-	definitionSuffix = ".definition.json"
-	maxDefinition    = 16 << 20
+	definitionSuffix   = ".definition.json"
+	maxDefinitionBytes = 16 << 20
 )
 
-// definitionFile is what an export writes beside the documents.
+// definitionFile is the sidecar of an export: the collection's properties and indexes, and the layout of a CSV file.
 type definitionFile struct {
 	Version    int               `json:"version"`
 	Collection client.Definition `json:"collection"`
@@ -46,7 +46,7 @@ func readDefinitionFile(name string) (*definitionFile, error) {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }()
-	text, err := io.ReadAll(io.LimitReader(textinput.NewReader(file), maxDefinition))
+	text, err := io.ReadAll(io.LimitReader(textinput.NewReader(file), maxDefinitionBytes))
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func invariantsOf(d *client.Definition) (invariants client.Invariants, err error
 	return invariants, nil
 }
 
-// declarationsOf maps each declaration of a definition, by a name for messages, to its details as canonical JSON.
+// declarationsOf returns the properties, constraints and indexes of a definition as canonical JSON, keyed by a label such as "unique(slug)".
 func declarationsOf(d *client.Definition) map[string]string {
 	all := map[string]string{}
 	for name, v := range d.Properties {

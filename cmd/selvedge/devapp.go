@@ -20,7 +20,7 @@ type devApplication struct {
 	allowDestructive bool
 }
 
-// check finds a wrong folder before the planet starts. Mistakes inside the project can be corrected while it runs.
+// check validates the flags and the folder before the planet starts. Mistakes inside the project can be corrected while it runs.
 func (o *devApplication) check() error {
 	if o.dir != "" {
 		o.dir = projectFolder([]string{o.dir})

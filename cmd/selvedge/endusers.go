@@ -19,6 +19,7 @@ type endUserCommand struct {
 	users client.EndUsers
 }
 
+// withEndUsers makes c connect to the server and then call run.
 func withEndUsers(c *cobra.Command, a *app, run func(endUserCommand, []string) error) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		connected, err := a.connect(true)

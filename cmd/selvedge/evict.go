@@ -56,7 +56,7 @@ func (e *evictionCommands) evictCommand() *cobra.Command {
 			result := map[string]any{"evicted": args[0], "fabric": c.FabricName()}
 			if fabrics != nil {
 				result["fabrics"] = fabrics
-				writeLosses(e.app.err, fabrics)
+				writeDataLossWarnings(e.app.err, fabrics)
 			}
 			return e.app.done(result, "%s is closed out of %s", args[0], c.FabricName())
 		},
@@ -112,7 +112,7 @@ func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locati
 	if e.dryRun {
 		return e.printDryRun(fabrics)
 	}
-	writeLosses(a.err, fabrics)
+	writeDataLossWarnings(a.err, fabrics)
 	if err := e.confirm.ask(ctx, a, "A location that is only cut off must not be replaced. Replace "+names+"?"); err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locati
 func (e *evictionCommands) printDryRun(fabrics []client.EvictedFabric) error {
 	return e.app.print(map[string]any{"dryRun": true, "fabrics": fabrics}, func(w io.Writer) {
 		evictionTable(fabrics).print(w)
-		writeLosses(w, fabrics)
+		writeDataLossWarnings(w, fabrics)
 		fmt.Fprintln(w, "dry run: nothing has changed")
 	})
 }
@@ -142,7 +142,7 @@ func evictionTable(fabrics []client.EvictedFabric) *table {
 	return t
 }
 
-func writeLosses(w io.Writer, fabrics []client.EvictedFabric) {
+func writeDataLossWarnings(w io.Writer, fabrics []client.EvictedFabric) {
 	for _, f := range fabrics {
 		if f.Warning != "" {
 			fmt.Fprintln(w, plain([]string{f.Warning})[0])

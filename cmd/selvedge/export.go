@@ -103,7 +103,7 @@ func (o *exportFlags) check() error {
 		return usagef("%w", err)
 	}
 	if o.withDefinition && o.definition == "" {
-		if !o.toFile() {
+		if !o.isFileOutput() {
 			return usagef("--with-definition writes beside a file: give --out FILE, or name the definition with --definition FILE")
 		}
 		o.definition = o.out + definitionSuffix
@@ -114,7 +114,7 @@ func (o *exportFlags) check() error {
 	return nil
 }
 
-func (o *exportFlags) toFile() bool { return o.out != "" && o.out != "-" }
+func (o *exportFlags) isFileOutput() bool { return o.out != "" && o.out != "-" }
 
 func (o *exportFlags) chooseFormat() error {
 	var name string
@@ -140,7 +140,7 @@ func (o *exportFlags) chooseFormat() error {
 }
 
 func (a *app) export(ctx context.Context, c *client.Client, collection string, o *exportFlags) error {
-	if o.format == formatParquet && !o.toFile() && a.screen != nil {
+	if o.format == formatParquet && !o.isFileOutput() && a.screen != nil {
 		return usagef("Parquet is not text: give --out FILE, or redirect the output")
 	}
 	total, err := c.Count(ctx, collection)
@@ -163,7 +163,7 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 		defer file.discard()
 		files = append(files, file)
 	}
-	bar := progress.OfRows(a.err, "exported", total, o.quiet || !o.toFile() && progress.IsTerminal(a.out))
+	bar := progress.OfRows(a.err, "exported", total, o.quiet || !o.isFileOutput() && progress.IsTerminal(a.out))
 	source := &exportSource{client: c, collection: collection, bar: bar}
 	d.CSV, err = o.write(ctx, files[len(definitions)], source, len(definitions) > 0)
 	bar.Close()
@@ -185,7 +185,7 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 // is overwritten, because an import would apply it to the new file.
 func (a *app) definitionTargets(o *exportFlags) (names []string) {
 	sidecar := o.out + definitionSuffix
-	if _, err := os.Stat(sidecar); err == nil && o.toFile() && filepath.Clean(sidecar) != filepath.Clean(o.definition) {
+	if _, err := os.Stat(sidecar); err == nil && o.isFileOutput() && filepath.Clean(sidecar) != filepath.Clean(o.definition) {
 		fmt.Fprintf(a.err, "%s belongs to this file and is written again, too\n", sidecar)
 		if o.definition == "" {
 			o.definition = sidecar
@@ -233,7 +233,7 @@ func (a *app) printDefinitionHint(ctx context.Context, c *client.Client, collect
 		return // the export is complete, and this caller could not export the definition either
 	}
 	option := "--definition FILE"
-	if o.toFile() {
+	if o.isFileOutput() {
 		option = "--with-definition"
 	}
 	if list := listDeclarations(&d); list != "" {
@@ -241,7 +241,7 @@ func (a *app) printDefinitionHint(ctx context.Context, c *client.Client, collect
 	}
 }
 
-// exportSource reads a collection once.
+// exportSource streams the documents of a collection, counts them and updates the progress bar.
 type exportSource struct {
 	client     *client.Client
 	collection string
@@ -252,7 +252,7 @@ type exportSource struct {
 // progressStep is the number of documents between two updates of the progress.
 const progressStep = 256
 
-func (s *exportSource) each(ctx context.Context, write func(document []byte) error) error {
+func (s *exportSource) forEach(ctx context.Context, write func(document []byte) error) error {
 	err := s.client.ExportEach(ctx, s.collection, func(document json.RawMessage) error {
 		if s.count++; s.count%progressStep == 0 {
 			s.bar.Rows(progressStep)
@@ -278,7 +278,7 @@ func (o *exportFlags) write(ctx context.Context, out io.Writer, source *exportSo
 		err = o.writeParquet(ctx, out, source)
 	default:
 		w := newLineWriter(out, o.format == rowfile.JSON)
-		if err = source.each(ctx, w.row); err == nil {
+		if err = source.forEach(ctx, w.row); err == nil {
 			err = w.end()
 		}
 	}
@@ -291,7 +291,7 @@ func (o *exportFlags) write(ctx context.Context, out io.Writer, source *exportSo
 // tempDir returns the folder of the output file, because the system's temporary folder may be in memory.
 // It returns "", the system's folder, for a pipe or a device: createOutput makes no .unfinished file for those.
 func (o *exportFlags) tempDir() string {
-	if _, err := os.Stat(o.out + ".unfinished"); err != nil || !o.toFile() {
+	if _, err := os.Stat(o.out + ".unfinished"); err != nil || !o.isFileOutput() {
 		return ""
 	}
 	return filepath.Dir(o.out)
@@ -303,7 +303,7 @@ func (o *exportFlags) writeParquet(ctx context.Context, out io.Writer, source *e
 		return err
 	}
 	defer func() { _ = w.Abort() }()
-	if err := source.each(ctx, w.Write); err != nil {
+	if err := source.forEach(ctx, w.Write); err != nil {
 		return err
 	}
 	return w.Close()
@@ -317,14 +317,14 @@ func (o *exportFlags) writeCSV(ctx context.Context, out io.Writer, source *expor
 		if err != nil {
 			return nil, err
 		}
-		if err := source.each(ctx, w.Write); err != nil {
+		if err := source.forEach(ctx, w.Write); err != nil {
 			return nil, err
 		}
 		return nil, w.Close()
 	}
 	spool := &rowfile.Spool{Survey: rowfile.Survey{Only: options.Columns}, TempDir: o.tempDir()}
 	defer func() { _ = spool.Close() }()
-	if err := source.each(ctx, spool.Add); err != nil {
+	if err := source.forEach(ctx, spool.Add); err != nil {
 		return nil, err
 	}
 	if options.Columns = spool.Survey.Names(); len(options.Columns) == 0 { // the collection is empty

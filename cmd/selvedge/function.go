@@ -86,11 +86,11 @@ type functionFlags struct {
 	public, dropBacklog    bool
 	strict, action         bool
 	runAs                  string
-	tickets                []string // the roles for which the function may issue tickets (short-lived tokens)
+	ticketRoles            []string // the roles for which the function may issue tickets (short-lived tokens)
 	limits                 client.FunctionLimits
 }
 
-func (o *functionFlags) add(c *cobra.Command) *cobra.Command {
+func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.name, "name", "", "name of the function (default: the file's name)")
 	f.StringVar(&o.stream, "stream", "", "call the function for each message of this stream")
@@ -103,15 +103,15 @@ func (o *functionFlags) add(c *cobra.Command) *cobra.Command {
 	f.BoolVar(&o.strict, "strict", false, "fail a call on an unhandled promise rejection or an unsupported locale option, instead of logging it")
 	f.BoolVar(&o.action, "action", false, "deploy an action, which may await fetch and run several transactions")
 	f.StringVar(&o.runAs, "run-as", "", "'caller' runs the function with the rights of its caller")
-	f.StringArrayVar(&o.tickets, "ticket-role", nil, "let the function issue tickets with this role; can be repeated")
+	f.StringArrayVar(&o.ticketRoles, "ticket-role", nil, "let the function issue tickets with this role; can be repeated")
 	f.IntVar(&o.limits.RequestsPerSecond, "requests-per-second", 0, "with --public, the requests that each location accepts per second; 0 for no limit")
 	f.IntVar(&o.limits.QueryMillisPerSecond, "query-millis-per-second", 0, "with --public, the milliseconds that its calls may compute per second at each location; 0 for no limit")
 	f.IntVar(&o.limits.Streams, "concurrent-calls", 0, "with --public, the calls that may run at once at each location; 0 for no limit")
 	return dropBacklogFlag(c, &o.dropBacklog)
 }
 
-// read builds a deployment from a file and its imports. inputs are the files that it has read.
-func (o *functionFlags) read(file string) (f client.Deployment, inputs []string, err error) {
+// buildDeployment builds a deployment from a file and its imports. inputs are the files that it has read.
+func (o *functionFlags) buildDeployment(file string) (f client.Deployment, inputs []string, err error) {
 	code, err := bundle.Function(filepath.Dir(file), filepath.Base(file))
 	if unreadable := (*fs.PathError)(nil); errors.As(err, &unreadable) {
 		unreadable.Path = file
@@ -121,13 +121,13 @@ func (o *functionFlags) read(file string) (f client.Deployment, inputs []string,
 	}
 	name := cmp.Or(o.name, strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
 	return client.Deployment{Name: name, Code: code.Code, Language: code.Language, SourceMap: code.SourceMap, Stream: o.stream, Schedule: o.schedule, Hosts: o.hosts, Secrets: o.secrets,
-		Roles: o.roles, Public: o.public, Attempts: o.attempts, Strict: o.strict, Action: o.action, RunAs: o.runAs, Tickets: o.tickets, Limits: o.limits}, code.Inputs, nil
+		Roles: o.roles, Public: o.public, Attempts: o.attempts, Strict: o.strict, Action: o.action, RunAs: o.runAs, Tickets: o.ticketRoles, Limits: o.limits}, code.Inputs, nil
 }
 
 func (a *app) functionDeployCommand() *cobra.Command {
 	var o functionFlags
 	var event string
-	c := o.add(a.withClientFlags(&cobra.Command{
+	c := o.bind(a.withClientFlags(&cobra.Command{
 		Use:   "deploy FILE",
 		Short: "Deploy a function",
 		Long: "Deploy a function: a file in JavaScript (.js) or TypeScript (.ts) that exports a function, or a program in WebAssembly (.wasm). From then on calls use this version, at every location of\n" +
@@ -140,7 +140,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 		Example: "  selvedge fn deploy greet.js\n  selvedge fn deploy greet.js --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --try '{\"name\":\"Ada\"}'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, _, err := o.read(args[0])
+			f, _, err := o.buildDeployment(args[0])
 			if err != nil {
 				return err
 			}
@@ -225,7 +225,7 @@ func (a *app) functionLogsCommand() *cobra.Command {
 			if a.flags.output == outputTable {
 				fmt.Fprintf(a.err, "note: this is the log at %s only; --url chooses another location\n", c.URL())
 			}
-			return a.tail(cmd.Context(), c, args[0], limit, follow, 0)
+			return a.tailFunctionLogs(cmd.Context(), c, args[0], limit, follow, 0)
 		},
 	})
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines until interrupted")
@@ -233,12 +233,12 @@ func (a *app) functionLogsCommand() *cobra.Command {
 	return c
 }
 
-// logsWait is the timeout of one long poll for log lines.
-const logsWait = 20 * time.Second
+// logsPollTimeout is the timeout of one long poll for log lines.
+const logsPollTimeout = 20 * time.Second
 
-// tail prints the log lines of a function whose numbers are greater than after.
-func (a *app) tail(ctx context.Context, c *client.Client, name string, limit int, follow bool, after uint64) error {
-	for wait := time.Duration(0); ; wait = logsWait {
+// tailFunctionLogs prints the log lines of a function whose numbers are greater than after.
+func (a *app) tailFunctionLogs(ctx context.Context, c *client.Client, name string, limit int, follow bool, after uint64) error {
+	for wait := time.Duration(0); ; wait = logsPollTimeout {
 		lines, err := c.FunctionLogs(ctx, name, after, limit, wait)
 		if follow && ctx.Err() != nil {
 			return nil
@@ -316,7 +316,7 @@ func (a *app) functionDropCommand() *cobra.Command {
 
 func (a *app) functionDevCommand() *cobra.Command {
 	var o functionFlags
-	return o.add(a.withClientFlags(&cobra.Command{
+	return o.bind(a.withClientFlags(&cobra.Command{
 		Use:   "dev FILE",
 		Short: "Deploy a function whenever its file changes, and show its log",
 		Long: "Deploy a function, and again whenever its file or an import is saved, until it is interrupted. What the function logs is printed. A version\n" +
@@ -339,7 +339,7 @@ const watchInterval = 200 * time.Millisecond
 // deployOnChange deploys a file whenever its content or that of an import changes.
 func (a *app) deployOnChange(ctx context.Context, c *client.Client, o *functionFlags, file string) error {
 	watch := functionWatch{flags: o, file: file}
-	f, _, err := o.read(file)
+	f, _, err := o.buildDeployment(file)
 	if err != nil {
 		return err
 	}
@@ -358,7 +358,7 @@ func (a *app) deployOnChange(ctx context.Context, c *client.Client, o *functionF
 				fmt.Fprintf(a.err, "%s is deployed, version %s\n", deployed.Name, deployed.Version)
 				if !tailing {
 					tailing = true
-					go func() { tailErr <- a.tail(ctx, c, f.Name, 1, true, 0) }()
+					go func() { tailErr <- a.tailFunctionLogs(ctx, c, f.Name, 1, true, 0) }()
 				}
 			}
 		}

@@ -120,7 +120,7 @@ func removedOptions(current, next *client.Deployment) (out []string) {
 	return out
 }
 
-// functionError is the error of a command about a function, with a next step in terms of commands.
+// functionError wraps err with the function's name and, for known error codes, suggests the command to run next.
 func functionError(name string, err error) error {
 	err = fmt.Errorf("function %s: %w", name, err)
 	var refusal *client.Error

@@ -28,11 +28,11 @@ func (a *app) functionInitCommand() *cobra.Command {
 			if strings.HasSuffix(args[0], ".ts") {
 				file, template = args[0], templates.TypeScript
 				types := filepath.Join(filepath.Dir(file), functionTypesFile)
-				if err := writeNew(types, templates.Declarations); err != nil && !errors.Is(err, fs.ErrExist) {
+				if err := writeNewFile(types, templates.Declarations); err != nil && !errors.Is(err, fs.ErrExist) {
 					return err
 				}
 			}
-			if err := writeNew(file, template); errors.Is(err, fs.ErrExist) {
+			if err := writeNewFile(file, template); errors.Is(err, fs.ErrExist) {
 				return fmt.Errorf("%s exists already, and stays as it is", file)
 			} else if err != nil {
 				return err
@@ -42,8 +42,8 @@ func (a *app) functionInitCommand() *cobra.Command {
 	}
 }
 
-// writeNew creates a file, and fails if it exists.
-func writeNew(file, text string) error {
+// writeNewFile creates a file, and fails if it exists.
+func writeNewFile(file, text string) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err

@@ -57,7 +57,7 @@ func (a *app) secretSetCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			text, err := a.secretValue("value of " + args[0])
+			text, err := a.readSecretValue("value of " + args[0])
 			if err != nil {
 				return err
 			}
@@ -69,15 +69,15 @@ func (a *app) secretSetCommand() *cobra.Command {
 	})
 }
 
-// secretValue reads a secret that may have several lines, such as a certificate.
-func (a *app) secretValue(what string) (string, error) {
+// readSecretValue reads a secret that may have several lines, such as a certificate.
+func (a *app) readSecretValue(prompt string) (string, error) {
 	if in, ok := a.in.(*os.File); ok && term.IsTerminal(int(in.Fd())) {
-		return a.secret(what)
+		return a.secret(prompt)
 	}
 	const maxBytes = 1 << 20 // the server enforces the real limit
 	text, err := a.readText("-", maxBytes)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", what, err)
+		return "", fmt.Errorf("%s: %w", prompt, err)
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r"), nil
 }

@@ -17,8 +17,8 @@ type functionWatch struct {
 	flags       *functionFlags
 	file        string
 	inputs      []string
-	fingerprint string // of the inputs, from before the last successful read
-	failure     string // the error that was reported last
+	fingerprint string // fingerprintFiles(inputs), taken before the last build
+	lastError   string // the error that was reported last
 }
 
 // poll rebuilds the function if its files may have changed. It reports each new error once, and rebuilds at every poll until the error is
@@ -28,27 +28,27 @@ func (w *functionWatch) poll(report io.Writer) (client.Deployment, bool) {
 	if fingerprint != "" && fingerprint == w.fingerprint {
 		return client.Deployment{}, false
 	}
-	f, inputs, err := w.flags.read(w.file)
+	f, inputs, err := w.flags.buildDeployment(w.file)
 	w.inputs, w.fingerprint = inputs, fingerprint
 	switch {
 	case err == nil:
-		w.failure = ""
-	case !errors.Is(err, fs.ErrNotExist) && err.Error() != w.failure: // the file may be missing for a moment while an editor replaces it
-		w.failure = err.Error()
-		fmt.Fprintln(report, w.failure)
+		w.lastError = ""
+	case !errors.Is(err, fs.ErrNotExist) && err.Error() != w.lastError: // the file may be missing for a moment while an editor replaces it
+		w.lastError = err.Error()
+		fmt.Fprintln(report, w.lastError)
 	}
 	return f, err == nil
 }
 
-// coarsestFileTime is the resolution of modification times on FAT. A younger file can change again without getting a new time.
-const coarsestFileTime = 2 * time.Second
+// modTimeResolution is the coarsest resolution of modification times, that of FAT. A younger file can change again without getting a new time.
+const modTimeResolution = 2 * time.Second
 
-// fingerprintFiles returns the sizes and times of files, or "" if a file is inaccessible or younger than coarsestFileTime.
+// fingerprintFiles returns the sizes and modification times of files, or "" if a file is inaccessible or younger than modTimeResolution.
 func fingerprintFiles(files []string) string {
 	var b strings.Builder
 	for _, file := range files {
 		info, err := os.Stat(file)
-		if err != nil || time.Since(info.ModTime()).Abs() < coarsestFileTime {
+		if err != nil || time.Since(info.ModTime()).Abs() < modTimeResolution {
 			return ""
 		}
 		fmt.Fprintln(&b, file, info.Size(), info.ModTime().UnixNano())

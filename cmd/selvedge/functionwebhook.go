@@ -32,7 +32,7 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 		Example: "  selvedge fn webhook booked https://shop.example.org/booked --collection bookings --on insert\n  selvedge fn webhook refunded https://shop.example.org/refunded --stream refunds",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := o.function(args[0], args[1])
+			f, err := o.buildDeployment(args[0], args[1])
 			if err != nil {
 				return err
 			}
@@ -41,7 +41,7 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 				return err
 			}
 			if o.collection != "" {
-				if err := a.publishEvents(cmd.Context(), c, o.collection, o.timeout); err != nil {
+				if err := a.enableChangeEvents(cmd.Context(), c, o.collection, o.timeout); err != nil {
 					return fmt.Errorf("collection %s: %w", o.collection, err)
 				}
 			}
@@ -65,9 +65,9 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 	return c
 }
 
-// publishEvents makes a collection publish its changes to the stream COLLECTION:events. It waits for the setting to replicate, because
+// enableChangeEvents makes a collection publish its changes to the stream COLLECTION:events. It waits for the setting to replicate, because
 // a location publishes only the writes that it commits after the setting has arrived.
-func (a *app) publishEvents(ctx context.Context, c *client.Client, collection string, timeout time.Duration) error {
+func (a *app) enableChangeEvents(ctx context.Context, c *client.Client, collection string, timeout time.Duration) error {
 	if _, err := c.SetProperties(ctx, collection, map[string]any{"events": true}); err != nil {
 		return err
 	}
@@ -79,8 +79,8 @@ func (a *app) publishEvents(ctx context.Context, c *client.Client, collection st
 
 func changeTypes() []string { return []string{"insert", "update", "remove", "expire"} }
 
-// function generates the function that implements a webhook.
-func (o *webhookFlags) function(name, address string) (client.Deployment, error) {
+// buildDeployment generates the function that implements a webhook.
+func (o *webhookFlags) buildDeployment(name, address string) (client.Deployment, error) {
 	target, err := url.Parse(address)
 	switch {
 	case err != nil || target.Scheme != "https" && target.Scheme != "http" || target.Host == "" || target.User != nil:
@@ -112,13 +112,13 @@ func (o *webhookFlags) function(name, address string) (client.Deployment, error)
 		return f, nil
 	}
 	f.Secrets = []string{o.secret}
-	f.Code += fmt.Sprintf(signedWebhook, literal(o.secret), literal(address))
+	f.Code += fmt.Sprintf(signedWebhookTail, literal(o.secret), literal(address))
 	return f, nil
 }
 
-// signedWebhook ends the code of a webhook with a secret. The catch is for older servers, which reject the option "sign".
+// signedWebhookTail ends the code of a webhook with a secret. The catch is for older servers, which reject the option "sign".
 // It hides no other error, because the second request would throw the same one.
-const signedWebhook = `  headers['Selvedge-Signature'] = secrets.sign(%[1]s, body)
+const signedWebhookTail = `  headers['Selvedge-Signature'] = secrets.sign(%[1]s, body)
   try {
     db.request(%[2]s, { headers, body, sign: %[1]s })
   } catch {

@@ -23,8 +23,8 @@ type importFlags struct {
 	resume, overwrite, edges, quiet, dryRun bool
 	force                                   bool
 	batch                                   int
-	batchGiven                              bool
-	reading                                 rowfile.Options
+	batchGiven                              bool // --batch was set explicitly
+	readOptions                             rowfile.Options
 	definition                              definitionFlags
 }
 
@@ -72,7 +72,7 @@ func (a *app) importCommand() *cobra.Command {
 		},
 	})
 	addReadingFlags(c)
-	o.definition.add(c)
+	o.definition.bind(c)
 	f := c.Flags()
 	f.StringVar(&o.to, "to", "", "collection (required, except with --dry-run)")
 	f.BoolVar(&o.dryRun, "dry-run", false, "read the whole file and show a preview; write nothing")
@@ -148,7 +148,7 @@ func (o *importFlags) parse(cmd *cobra.Command, file string) (err error) {
 	case o.resume && file == "-":
 		return usagef("--resume needs a file")
 	}
-	o.reading, err = rowfile.ParseOptions(func(name string) (string, bool) {
+	o.readOptions, err = rowfile.ParseOptions(func(name string) (string, bool) {
 		flag := cmd.Flags().Lookup(name)
 		if flag == nil || !flag.Changed {
 			return "", false
@@ -162,17 +162,17 @@ func (o *importFlags) parse(cmd *cobra.Command, file string) (err error) {
 	if err != nil {
 		return usageError{err}
 	}
-	o.reading.Review = true
+	o.readOptions.Review = true
 	if o.maxExpanded != "" {
-		if o.reading.MaxExpanded, err = node.ParseSize(o.maxExpanded); err != nil || o.reading.MaxExpanded == 0 {
+		if o.readOptions.MaxExpanded, err = node.ParseSize(o.maxExpanded); err != nil || o.readOptions.MaxExpanded == 0 {
 			return usagef("--max-expanded %q: want a size such as 512MiB or 100GiB", o.maxExpanded)
 		}
 	}
-	format := o.reading.Format
+	format := o.readOptions.Format
 	if format == "" {
 		format = strings.ToLower(strings.TrimPrefix(filepath.Ext(file), "."))
 	}
-	if (o.reading.AutoTypes || len(o.reading.Types) > 0) && slices.Contains([]string{rowfile.JSON, rowfile.JSONL, "ndjson"}, format) {
+	if (o.readOptions.AutoTypes || len(o.readOptions.Types) > 0) && slices.Contains([]string{rowfile.JSON, rowfile.JSONL, "ndjson"}, format) {
 		return usagef("--types belongs to csv: in %s each value says its type", format)
 	}
 	return nil
@@ -199,10 +199,10 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 		return fmt.Errorf("import: %w", err)
 	}
 	defer in.close()
-	if o.resume && in.id == (identity{}) {
+	if o.resume && in.id == (fileIdentity{}) {
 		return usagef("--resume needs a file that can be read again: %s is a pipe or a device", file)
 	}
-	state, err := openImportState(file, in.id, o.resume, target{c.URL(), c.FabricName(), o.to, a.flags.region})
+	state, err := openImportState(file, in.id, o.resume, importTarget{c.URL(), c.FabricName(), o.to, a.flags.region})
 	if err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	}
 	var existing *client.Collection
 	if !missing {
-		existing, o.reading.Fields = &coll, fieldNames(ctx, c, &coll)
+		existing, o.readOptions.Fields = &coll, fieldNames(ctx, c, &coll)
 	}
 	if err := state.checkImported(ctx, c, existing, &o, a.err); err != nil {
 		return err
@@ -228,14 +228,14 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	if restore != nil && restore.early.Properties["materialized"] != nil {
 		return a.restoreMaterialized(ctx, restore)
 	}
-	source, err := state.openReader(in, o.reading)
+	source, err := state.openReader(in, o.readOptions)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = source.Close() }() // it was only read
 	report := a.beginReport(in, source, "imported", o.quiet)
-	r := &importRun{client: c, o: o, in: in, source: source, state: state, report: report, missing: missing, restore: restore,
-		keyless: !missing && (coll.Timeseries != nil || !coll.KeyOptions.UserKeys) || missing && restore != nil && restore.keyless()}
+	r := &importRun{client: c, flags: o, in: in, source: source, state: state, report: report, collectionMissing: missing, restore: restore,
+		rejectsUserKeys: !missing && (coll.Timeseries != nil || !coll.KeyOptions.UserKeys) || missing && restore != nil && restore.rejectsUserKeys()}
 	err = r.run(ctx)
 	report.end(source)
 	if err = a.finishRestore(ctx, restore, err); err == nil {
@@ -254,7 +254,7 @@ func (a *app) beginReport(in *input, source *rowfile.Reader, verb string, quiet 
 		fmt.Fprintf(a.err, "%s: %s\n", in.name, source.Detected())
 	}
 	report := &rowReport{file: in.name, out: a.err, counts: map[string]int{}}
-	report.warn(source)
-	report.progress = progress.OfInput(a.err, verb, in.size(), &in.read, quiet)
+	report.printWarnings(source)
+	report.progress = progress.OfInput(a.err, verb, in.size(), &in.reader, quiet)
 	return report
 }

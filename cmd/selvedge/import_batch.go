@@ -15,13 +15,12 @@ const (
 	maxBatchRows  = 10_000
 )
 
-// Without --batch, the first bulkAfter rows go in small sequential requests, so that a wrong
-// file fails early. Later requests have bulkRows rows. Two may be in flight only if bad rows
-// are skipped, because an import that stops at a refused row must send nothing after its
-// request.
+// Without --batch, the first largeBatchThreshold rows go in small sequential requests, so that a wrong file fails early. Later
+// requests have largeBatchRows rows. Two may be in flight only if bad rows are skipped, because an import that stops at a
+// refused row must send nothing after its request.
 const (
-	bulkAfter = 10_000
-	bulkRows  = 4000
+	largeBatchThreshold = 10_000
+	largeBatchRows      = 4000
 )
 
 // indexedRow is a row and its index in the input.
@@ -41,17 +40,17 @@ type batch struct {
 	bytes       int
 	// independent means that no row shares a _key with the previous batch, so their order does not matter.
 	independent bool
-	end         error // io.EOF or what ended the input after this batch
+	endErr      error // io.EOF, or the error that ended the input after this batch
 }
 
-// isBulk reports whether the batch at an index is a large one. Without generated row keys, only the Idempotency-Key prevents
+// isLargeBatch reports whether the batch at an index is a large one. Without generated row keys, only the Idempotency-Key prevents
 // duplicates. It depends on the batch size, so such batches stay small, as in the earlier releases whose imports this one may resume.
-func (r *importRun) isBulk(first int64) bool {
-	return !r.o.batchGiven && r.makesKeys() && first >= bulkAfter
+func (r *importRun) isLargeBatch(first int64) bool {
+	return !r.flags.batchGiven && r.generatesKeys() && first >= largeBatchThreshold
 }
 
-// makesKeys reports whether rows without a _key get one from rowKeys.
-func (r *importRun) makesKeys() bool { return !r.keyless && r.keys.started > 0 }
+// generatesKeys reports whether rows without a _key get one from rowKeys.
+func (r *importRun) generatesKeys() bool { return !r.rejectsUserKeys && r.keys.started > 0 }
 
 // readBatches sends the batches from an index on until the input or the context ends, and
 // closes the channel.
@@ -59,46 +58,46 @@ func (r *importRun) readBatches(ctx context.Context, next int64, batches chan<- 
 	defer close(batches)
 	keys := newKeyHistory()
 	for {
-		b := r.read(next)
+		b := r.readBatch(next)
 		// The check follows the read, so that no row of a changed file is sent.
 		if err := r.in.changedOr(nil); err != nil {
-			b = batch{first: next, end: err}
+			b = batch{first: next, endErr: err}
 		}
-		b.independent = r.o.onError == "skip" && r.isBulk(next) && keys.add(b.good)
+		b.independent = r.flags.onError == "skip" && r.isLargeBatch(next) && keys.add(b.good)
 		select {
 		case batches <- b:
 		case <-ctx.Done():
 			return
 		}
-		if b.end != nil || len(b.bad) > 0 && r.o.onError == "stop" {
+		if b.endErr != nil || len(b.bad) > 0 && r.flags.onError == "stop" {
 			return
 		}
 		next += b.rows
 	}
 }
 
-// read collects the rows of one batch. A row that cannot be read ends it if the import stops at bad rows.
-func (r *importRun) read(first int64) batch {
-	size := r.o.batch
-	if r.isBulk(first) {
-		size = bulkRows
+// readBatch collects the rows of one batch. A row that cannot be read ends it if the import stops at bad rows.
+func (r *importRun) readBatch(first int64) batch {
+	size := r.flags.batch
+	if r.isLargeBatch(first) {
+		size = largeBatchRows
 	}
 	b := batch{first: first, good: make([]indexedRow, 0, size), rowHashes: make([]uint64, 0, size)}
 	for len(b.good) < size && len(b.bad) < maxBatchRows && b.bytes < maxBatchBytes {
 		row, err := r.source.Next()
 		if err != nil {
-			b.end = err
+			b.endErr = err
 			return b
 		}
 		indexed := indexedRow{Row: row, index: first + b.rows}
 		switch {
 		case r.ahead.has(indexed.index): // it is already imported
 		case row.Err != nil:
-			if b.bad = append(b.bad, indexed); r.o.onError == "stop" {
+			if b.bad = append(b.bad, indexed); r.flags.onError == "stop" {
 				return b // the row is not counted, so that a later run meets it again
 			}
 		default:
-			if _, keyed := leadingKey(row.Document); !keyed && r.makesKeys() {
+			if _, keyed := leadingKey(row.Document); !keyed && r.generatesKeys() {
 				indexed.Document, indexed.generatedKey = rowfile.WithKey(row.Document, r.keys.of(indexed.index))
 			}
 			b.good = append(b.good, indexed)
@@ -130,7 +129,7 @@ func newKeyHistory() *keyHistory {
 	return &keyHistory{seed: maphash.MakeSeed(), last: map[uint64]struct{}{}, spare: map[uint64]struct{}{}}
 }
 
-// add takes the next batch and reports whether it is certain to share no key with the one before.
+// add records the keys of the next batch, and reports whether it is certain to share none with the previous batch.
 func (h *keyHistory) add(rows []indexedRow) bool {
 	clear(h.spare)
 	complete, disjoint := true, h.complete

@@ -17,28 +17,28 @@ const importDefinitionHelp = `
 If FILE.definition.json lies beside the file, as selvedge export --with-definition writes it, the import takes the column types from it and
 restores the collection with its indexes, CRDT types, schema and promises. It writes nothing if a collection with documents differs from it.`
 
-// definitionFlags are the flags of an import that concern the definition of an export.
+// definitionFlags are the import flags for the definitionFile that an export wrote next to its rows.
 type definitionFlags struct {
-	name           string
-	none, rowsOnly bool
-	withSeals      bool            // the caller freezes the sealed fields again after the import; see sealedField
-	file           *definitionFile // nil if there is none
+	name               string
+	disabled, rowsOnly bool
+	withSeals          bool            // the caller freezes the sealed fields again after the import; see sealedField
+	file               *definitionFile // nil if there is none
 }
 
-func (d *definitionFlags) add(c *cobra.Command) {
+func (d *definitionFlags) bind(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&d.name, "definition", "", "definition that selvedge export wrote (default: FILE.definition.json, if it exists)")
-	f.BoolVar(&d.none, "no-definition", false, "disregard FILE.definition.json")
+	f.BoolVar(&d.disabled, "no-definition", false, "disregard FILE.definition.json")
 	f.BoolVar(&d.rowsOnly, "rows-only", false, "take only the column types from the definition, and declare nothing")
 }
 
 // loadDefinition reads the definition of an input, if it has one, and gives the reader its column types.
 func (a *app) loadDefinition(input string, o *importFlags) (err error) {
 	d := &o.definition
-	if d.none && (d.name != "" || d.rowsOnly) {
+	if d.disabled && (d.name != "" || d.rowsOnly) {
 		return usagef("--no-definition contradicts --definition and --rows-only")
 	}
-	if d.name == "" && !d.none && input != "-" {
+	if d.name == "" && !d.disabled && input != "-" {
 		if _, err := os.Stat(input + definitionSuffix); err == nil || errors.Is(err, fs.ErrPermission) {
 			d.name = input + definitionSuffix
 		}
@@ -55,7 +55,7 @@ func (a *app) loadDefinition(input string, o *importFlags) (err error) {
 	if o.edges && !d.rowsOnly && !isEdgeCollection(&d.file.Collection) {
 		return usagef("--edges contradicts %s, which defines a collection of documents", d.name)
 	}
-	o.reading.Layout = d.file.CSV
+	o.readOptions.Layout = d.file.CSV
 	switch list := cmp.Or(listDeclarations(&d.file.Collection), "a plain collection"); {
 	case d.rowsOnly:
 		fmt.Fprintf(a.err, "%s: not restored, because of --rows-only: %s\n", d.name, list)

@@ -79,7 +79,7 @@ func reuseReadSettings(o *rowfile.Options, before, current rowfile.Detected) (ch
 func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader) error {
 	sameName := func(a, b rowfile.Column) bool { return a.Name == b.Name }
 	if s.edited && s.Reading != nil && !slices.EqualFunc(s.Reading.Columns, source.Detected().Columns, sameName) {
-		return s.changed(in.name)
+		return s.inputChangedError(in.name)
 	}
 	// An earlier release also counted rows that held only separators or a
 	// repeated header, and did not hash rows in flight.
@@ -91,14 +91,14 @@ func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader)
 		}
 		defer func() { _ = second.Close() }() // it was only read
 		if unhashed && !s.hasRowPerLine(second, len(o.Columns) == 0) || !unhashed && !s.relocate(second) {
-			return s.mismatch(in.name)
+			return s.mismatchError(in.name)
 		}
 	}
 	hash := uint64(emptyHash)
 	for range s.Rows {
 		row, err := source.Next()
 		if errors.Is(err, io.EOF) {
-			return s.mismatch(in.name)
+			return s.mismatchError(in.name)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", in.name, in.changedOr(err))
@@ -106,7 +106,7 @@ func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader)
 		hash = extendHash(hash, row.Sum)
 	}
 	if s.Seen != 0 && hash != s.Seen {
-		return s.mismatch(in.name)
+		return s.mismatchError(in.name)
 	}
 	return nil
 }
@@ -131,12 +131,12 @@ func (s *importState) hasRowPerLine(source *rowfile.Reader, header bool) bool {
 	return true
 }
 
-// mismatch returns the error for an input whose rows differ from those imported.
-func (s *importState) mismatch(input string) error {
+// mismatchError returns the error for an input whose rows differ from those imported.
+func (s *importState) mismatchError(input string) error {
 	next := fmt.Sprintf("empty the collection %s, remove %s and start from the beginning", s.Target.Collection, s.file)
 	switch {
 	case s.edited:
-		return s.changed(input)
+		return s.inputChangedError(input)
 	case s.fromOlderRelease:
 		return fmt.Errorf("an earlier version of selvedge began the import of %s and may have counted its rows differently: resume with that version, or %s", input, next)
 	}
@@ -180,8 +180,8 @@ func (s *importState) relocate(source *rowfile.Reader) bool {
 	return hash == s.Seen
 }
 
-// changed returns the error for an edited input whose imported rows cannot be identified.
-func (s *importState) changed(input string) error {
+// inputChangedError returns the error for an edited input whose imported rows cannot be identified.
+func (s *importState) inputChangedError(input string) error {
 	return fmt.Errorf("%s has changed since the import that is to be resumed, and not only in its bad rows: put the earlier rows back, "+
 		"or empty the collection %s, remove %s and start from the beginning", input, s.Target.Collection, s.file)
 }

@@ -14,8 +14,8 @@ import (
 // fieldNamesTimeout bounds the wait for names, because a read of a linearizable (strong) collection waits for the owning location.
 const fieldNamesTimeout = 3 * time.Second
 
-// fieldNames gives the top-level names in a collection's schema, its indexes and its first documents. They only serve warnings, so
-// what the caller may not read is left out.
+// fieldNames returns the top-level field names in a collection's schema, indexes and first documents. They are used only for
+// warnings, so errors such as a missing permission are ignored.
 func fieldNames(ctx context.Context, c *client.Client, coll *client.Collection) []string {
 	ctx, cancel := context.WithTimeout(ctx, fieldNamesTimeout)
 	defer cancel()

@@ -14,14 +14,14 @@ import (
 
 // input is a file of rows, a pipe or the standard input.
 type input struct {
-	name string      // as the user gave it
-	file *os.File    // nil for a standard input that is not a file
-	info fs.FileInfo // of a regular file when it was opened, otherwise nil
-	id   identity    // zero for an input that a later run cannot read again
+	name string       // as the user gave it
+	file *os.File     // nil for a standard input that is not a file
+	info fs.FileInfo  // of a regular file when it was opened, otherwise nil
+	id   fileIdentity // zero for an input that a later run cannot read again
 	// pipe relays the bytes of an input that is not a regular file. Closing it ends a Read that waits for the writer.
-	pipe *io.PipeReader
-	read progress.Reader // tracks how far the input was read
-	stop func() bool     // unregisters the callback that closes the pipe when the context is done
+	pipe          *io.PipeReader
+	reader        progress.Reader // tracks how far the input was read
+	stopAfterFunc func() bool     // unregisters the callback that closes the pipe when the context is done
 }
 
 // openInput opens a file, or with "-" the standard input. Reads fail once the context is done.
@@ -41,7 +41,7 @@ func (a *app) openInput(ctx context.Context, name string) (*input, error) {
 		return nil, err
 	}
 	if in.info != nil {
-		in.read.At = cancelableFile{in.file, ctx.Err}
+		in.reader.At = cancelableFile{in.file, ctx.Err}
 		return in, nil
 	}
 	pipe, writer := io.Pipe()
@@ -49,8 +49,8 @@ func (a *app) openInput(ctx context.Context, name string) (*input, error) {
 		_, err := io.Copy(writer, stream)
 		_ = writer.CloseWithError(err)
 	}()
-	in.pipe, in.read.R = pipe, pipe
-	in.stop = context.AfterFunc(ctx, func() { _ = writer.CloseWithError(ctx.Err()) })
+	in.pipe, in.reader.R = pipe, pipe
+	in.stopAfterFunc = context.AfterFunc(ctx, func() { _ = writer.CloseWithError(ctx.Err()) })
 	return in, nil
 }
 
@@ -75,18 +75,18 @@ func (in *input) inspect() error {
 		return nil
 	}
 	in.info = info
-	in.id, err = identify(in.file, info)
+	in.id, err = identifyFile(in.file, info)
 	return err
 }
 
 // cancelableFile lets an interrupt end a pass over a large file.
 type cancelableFile struct {
-	file     *os.File
-	canceled func() error
+	file   *os.File
+	ctxErr func() error
 }
 
 func (f cancelableFile) ReadAt(p []byte, offset int64) (int, error) {
-	if err := f.canceled(); err != nil {
+	if err := f.ctxErr(); err != nil {
 		return 0, err
 	}
 	return f.file.ReadAt(p, offset)
@@ -100,21 +100,21 @@ func (in *input) size() int64 {
 	return in.info.Size()
 }
 
-// rows returns the input in the form that rowfile.Open takes. Only a regular file can be opened more than once.
-func (in *input) rows() rowfile.Input {
-	rows := rowfile.Input{Name: in.name, TempDir: os.TempDir(), Stream: &in.read}
+// rowfileInput returns the input in the form that rowfile.Open takes. Only a regular file can be opened more than once.
+func (in *input) rowfileInput() rowfile.Input {
+	rows := rowfile.Input{Name: in.name, TempDir: os.TempDir(), Stream: &in.reader}
 	if in.name == "-" {
 		rows.Name = ""
 	}
 	if in.info != nil {
-		rows.Stream, rows.At, rows.Size = nil, &in.read, in.size()
+		rows.Stream, rows.At, rows.Size = nil, &in.reader, in.size()
 	}
 	return rows
 }
 
 // open starts a reader at the first row.
 func (in *input) open(o rowfile.Options) (*rowfile.Reader, error) {
-	reader, err := rowfile.Open(in.rows(), o)
+	reader, err := rowfile.Open(in.rowfileInput(), o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", in.name, in.changedOr(err))
 	}
@@ -123,8 +123,8 @@ func (in *input) open(o rowfile.Options) (*rowfile.Reader, error) {
 
 var errInputChanged = errors.New("the file changed while it was read")
 
-// changedOr returns errInputChanged if the file was written or replaced since it was opened, and otherwise err. A change
-// comes first because it explains any error in the content.
+// changedOr returns errInputChanged if the file was written or replaced since it was opened, and otherwise err. A change takes
+// precedence because it explains any error in the content.
 func (in *input) changedOr(err error) error {
 	if in.info == nil {
 		return err
@@ -145,7 +145,7 @@ func (in *input) changedOr(err error) error {
 // interrupt ends a read that waits for a pipe.
 func (in *input) interrupt() {
 	if in.pipe != nil {
-		in.stop()
+		in.stopAfterFunc()
 		_ = in.pipe.Close()
 	}
 }

@@ -15,7 +15,8 @@ import (
 // maxWitnesses is how many requests may be in flight at once. Any of them may be the last to commit.
 const maxWitnesses = 2
 
-// witness is the last document that a request wrote. A restore from a backup loses the latest rows first, so witnesses show whether any were lost.
+// witness identifies the last document that a request wrote. A restore from a backup loses the latest rows first, so a resumed
+// import looks up the witnesses to detect such a loss.
 type witness struct {
 	Key  string `json:"key"`
 	Rev  string `json:"rev"`
@@ -59,8 +60,8 @@ func (s *importState) checkImported(ctx context.Context, c *client.Client, coll 
 	return nil
 }
 
-// findLoss describes what the collection lacks, and is empty if nothing is missing. Points of a time series have no keys, and state files of
-// earlier versions have no witnesses, so in both cases it compares counts.
+// findLoss describes the imported data that the collection lacks, or returns "". Points of a time series have no keys, and
+// state files of earlier versions have no witnesses, so in both cases it compares counts.
 func (s *importState) findLoss(ctx context.Context, c *client.Client, overwrite bool) (string, error) {
 	if len(s.Witnesses) == 0 && !overwrite {
 		count, err := c.Count(ctx, s.Target.Collection)

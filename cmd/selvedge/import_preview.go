@@ -16,21 +16,21 @@ const previewDocuments = 5
 
 // importPreview is the result of a dry run.
 type importPreview struct {
-	Rows      int64             `json:"rows"` // that can be read
+	Rows      int64             `json:"rows"` // the rows that were read without an error
 	BadRows   int64             `json:"badRows"`
 	Detected  rowfile.Detected  `json:"detected"`
 	Documents []json.RawMessage `json:"documents"`
 	Warnings  []string          `json:"warnings,omitempty"`
 }
 
-// previewImport reads the whole input without a location. It fails if the input itself would make an import fail.
+// previewImport is the dry run: it reads the whole input without contacting a server. It fails if the input itself would make an import fail.
 func (a *app) previewImport(ctx context.Context, file string, o importFlags) error {
 	in, err := a.openInput(ctx, file)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
 	defer in.close()
-	source, err := in.open(o.reading)
+	source, err := in.open(o.readOptions)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (a *app) previewImport(ctx context.Context, file string, o importFlags) err
 // read counts all rows and reports the bad ones.
 func (p *importPreview) read(source *rowfile.Reader, report *rowReport) error {
 	var bad []indexedRow
-	defer func() { report.badRows(bad, nil) }()
+	defer func() { report.printBadRows(bad, nil) }()
 	for {
 		row, err := source.Next()
 		switch {
@@ -72,7 +72,7 @@ func (p *importPreview) read(source *rowfile.Reader, report *rowReport) error {
 			}
 		}
 		if (p.Rows+p.BadRows)%maxBatchRows == 0 {
-			report.badRows(bad, nil)
+			report.printBadRows(bad, nil)
 			report.progress.Rows(maxBatchRows)
 			bad = bad[:0]
 		}

@@ -12,42 +12,41 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// maxLinesPerKind is how many bad rows with one kind of reason get their own line. The rest
-// share one line per batch.
+// maxLinesPerKind is how many bad rows with the same kind of error are printed individually. The rest share one line per batch.
 const maxLinesPerKind = 5
 
-// maxKinds bounds the memory for reasons, which may all differ because they quote values.
-const maxKinds = 1000
+// maxErrorKinds bounds rowReport.counts. Error messages can quote values, so they may all differ.
+const maxErrorKinds = 1000
 
 // rowReport prints the progress, the warnings and the bad rows of one input.
 type rowReport struct {
-	file     string
-	out      io.Writer
-	progress *progress.Progress
-	counts   map[string]int // bad rows by kind of reason, and advice that was given
-	warned   int            // warnings that were printed
+	file            string
+	out             io.Writer
+	progress        *progress.Progress
+	counts          map[string]int // how often each kind of error and each hint was printed
+	warningsPrinted int            // warnings that were printed
 }
 
-// warn prints the reader's new warnings.
-func (r *rowReport) warn(source *rowfile.Reader) {
+// printWarnings prints the reader's new warnings.
+func (r *rowReport) printWarnings(source *rowfile.Reader) {
 	warnings := source.Warnings()
-	for _, warning := range warnings[r.warned:] {
+	for _, warning := range warnings[r.warningsPrinted:] {
 		fmt.Fprintf(r.out, "%s: %s\n", r.file, warning)
 	}
-	r.warned = len(warnings)
+	r.warningsPrinted = len(warnings)
 }
 
 func (r *rowReport) end(source *rowfile.Reader) {
 	r.progress.Close()
-	r.warn(source)
+	r.printWarnings(source)
 }
 
-// badRows prints bad rows, which must be sorted by line. advice, which may be nil, says what to do about a row.
-func (r *rowReport) badRows(bad []indexedRow, advice func(*indexedRow) string) {
+// printBadRows prints bad rows, which must be sorted by line. advice, which may be nil, says what to do about a row.
+func (r *rowReport) printBadRows(bad []indexedRow, advice func(*indexedRow) string) {
 	var kinds []string
 	unlisted := map[string][]int{}
 	for _, row := range bad {
-		kind := kindOf(row.Err)
+		kind := rowErrorKind(row.Err)
 		if r.counts[kind] >= maxLinesPerKind {
 			if unlisted[kind] == nil {
 				kinds = append(kinds, kind)
@@ -55,7 +54,7 @@ func (r *rowReport) badRows(bad []indexedRow, advice func(*indexedRow) string) {
 			unlisted[kind] = append(unlisted[kind], row.Line)
 			continue
 		}
-		if r.counts[kind] > 0 || len(r.counts) < maxKinds {
+		if r.counts[kind] > 0 || len(r.counts) < maxErrorKinds {
 			r.counts[kind]++
 		}
 		r.progress.Message(fmt.Sprintf("%s:%d: %v", r.file, row.Line, row.Err))
@@ -69,13 +68,13 @@ func (r *rowReport) badRows(bad []indexedRow, advice func(*indexedRow) string) {
 	}
 	for _, kind := range kinds {
 		lines := unlisted[kind]
-		r.progress.Message(fmt.Sprintf("%s: and %d more, %s: %s", r.file, len(lines), ranges(lines), kind))
+		r.progress.Message(fmt.Sprintf("%s: and %d more, %s: %s", r.file, len(lines), formatLineRanges(lines), kind))
 	}
 }
 
-// kindOf groups the reasons of bad rows. For an error of the server it keeps the error number and the text
-// before the colon, which excludes the row's own values.
-func kindOf(err error) string {
+// rowErrorKind returns the text by which bad rows are grouped. For a server error it keeps the error number and the text before
+// the colon, which excludes the row's own values.
+func rowErrorKind(err error) string {
 	var refusal *client.Error
 	if !errors.As(err, &refusal) || refusal.ErrorNum == 0 {
 		return err.Error()
@@ -92,7 +91,7 @@ func (r *importRun) duplicateAdvice(row *indexedRow) string {
 		return ""
 	}
 	if refusal.Code == codeDuplicateKey {
-		if r.o.overwrite {
+		if r.flags.overwrite {
 			return ""
 		}
 		return "where a document with that _key is there already, --overwrite replaces it"
@@ -108,8 +107,8 @@ func (r *importRun) duplicateAdvice(row *indexedRow) string {
 	return ""
 }
 
-// ranges formats ascending line numbers as ranges.
-func ranges(lines []int) string {
+// formatLineRanges formats ascending line numbers as ranges.
+func formatLineRanges(lines []int) string {
 	var b strings.Builder
 	b.WriteString("line")
 	if len(lines) > 1 {

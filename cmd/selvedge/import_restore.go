@@ -16,29 +16,29 @@ import (
 // It declares indexes, schema and constraints (called promises or invariants) first, so that they check each row.
 // Declarations that would refuse rows of a valid export come after the rows. Every step can be repeated after an interruption.
 type collectionRestore struct {
-	client *client.Client
-	file   string            // the name of the definition file
-	early  client.Definition // what is declared before the rows
-	late   client.Definition // what is declared after them
-	create bool              // the collection is missing
-	extend bool              // the collection lacks some of early
+	client      *client.Client
+	file        string            // the name of the definition file
+	early       client.Definition // what is declared before the rows
+	late        client.Definition // what is declared after them
+	needsCreate bool              // the collection is missing
+	needsExtend bool              // the collection lacks some declarations of early
 }
 
-// planRestore decides what to declare, and refuses before anything is written. The result is nil if the import declares nothing.
-func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags, missing, resumed bool) (*collectionRestore, error) {
+// planRestore decides what to declare, and reports a conflict before anything is written. It returns nil if the import declares nothing.
+func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags, collectionMissing, resumed bool) (*collectionRestore, error) {
 	d := &o.definition
 	if d.file == nil || d.rowsOnly {
 		return nil, nil
 	}
-	r := &collectionRestore{client: c.InRegion(""), file: d.name, create: missing, extend: missing}
+	r := &collectionRestore{client: c.InRegion(""), file: d.name, needsCreate: collectionMissing, needsExtend: collectionMissing}
 	want := a.adaptDefinition(d.file, o.to, d.withSeals)
 	r.early, r.late = splitDefinition(want)
-	if !missing {
-		if err := r.compare(ctx, &want, resumed); err != nil {
+	if !collectionMissing {
+		if err := r.checkExisting(ctx, &want, resumed); err != nil {
 			return nil, err
 		}
 	}
-	if r.extend {
+	if r.needsExtend {
 		if err := r.checkReferences(ctx); err != nil {
 			return nil, err
 		}
@@ -105,9 +105,9 @@ func splitDefinition(d client.Definition) (early, late client.Definition) {
 // fixedAtCreation are the declarations that an existing collection cannot get.
 var fixedAtCreation = []string{"type", "isLocal", "isSystem", "keyOptions", "timeseries", "materialized", "keyValue", "placement"}
 
-// compare accepts a collection that already matches the definition, or an empty one that can be extended to match. It
+// checkExisting accepts a collection that already matches the definition, or an empty one that can be extended to match. It
 // never changes a collection with documents, because a declaration could remove them or make existing programs fail.
-func (r *collectionRestore) compare(ctx context.Context, want *client.Definition, resumed bool) error {
+func (r *collectionRestore) checkExisting(ctx context.Context, want *client.Definition, resumed bool) error {
 	name := want.Name
 	existing, err := r.client.Definition(ctx, name)
 	if err != nil {
@@ -133,7 +133,7 @@ func (r *collectionRestore) compare(ctx context.Context, want *client.Definition
 		case isLate && (resumed || count == 0):
 			lacksLate = true
 		case count == 0 && !slices.Contains(fixedAtCreation, label):
-			r.extend = true
+			r.needsExtend = true
 		default:
 			differences = append(differences, "it lacks "+label)
 		}
@@ -164,34 +164,34 @@ func (r *collectionRestore) checkReferences(ctx context.Context) error {
 	return nil
 }
 
-// keyless reports whether the restored collection refuses keys from the import.
-func (r *collectionRestore) keyless() bool {
+// rejectsUserKeys reports whether the restored collection refuses keys from the import.
+func (r *collectionRestore) rejectsUserKeys() bool {
 	keys := client.KeyOptions{UserKeys: true}
 	_ = json.Unmarshal(r.early.Properties["keyOptions"], &keys) // the defaults stay if there are none
 	return r.early.Properties["timeseries"] != nil || !keys.UserKeys
 }
 
-// beforeRows creates or extends the collection. It does nothing when it is called again.
-func (r *collectionRestore) beforeRows(ctx context.Context) error {
+// prepareCollection creates or extends the collection. It does nothing when it is called again.
+func (r *collectionRestore) prepareCollection(ctx context.Context) error {
 	rest := r.early
-	if r.create {
+	if r.needsCreate {
 		if err := r.client.CreateFromDefinition(ctx, r.early); err != nil {
-			return r.refusal(err)
+			return r.wrapError(err)
 		}
-		if r.create = false; rest.KeyValue == nil {
+		if r.needsCreate = false; rest.KeyValue == nil {
 			rest.Properties = nil
 		}
 	}
-	if r.extend {
+	if r.needsExtend {
 		if err := r.declare(ctx, &rest); err != nil {
-			return r.refusal(err)
+			return r.wrapError(err)
 		}
-		r.extend = false
+		r.needsExtend = false
 	}
 	return nil
 }
 
-func (r *collectionRestore) refusal(err error) error {
+func (r *collectionRestore) wrapError(err error) error {
 	err = fmt.Errorf("restore collection %s from %s: %w", r.early.Name, r.file, err)
 	if client.NumOf(err) == client.NumForbidden {
 		return advise(err, "no row was written; an administrator of the collection can restore it, and --rows-only imports into an existing one as it is")
@@ -199,7 +199,7 @@ func (r *collectionRestore) refusal(err error) error {
 	return advise(err, "no row was written; remove the cause and repeat the command")
 }
 
-// declare adds a definition to the collection and keeps what else the collection has.
+// declare adds the properties, indexes and metadata of d to the collection, and keeps its other declarations.
 func (r *collectionRestore) declare(ctx context.Context, d *client.Definition) error {
 	change := map[string]any{}
 	for name, v := range d.Properties {
@@ -236,7 +236,7 @@ func (r *collectionRestore) declare(ctx context.Context, d *client.Definition) e
 
 // finishRestore adds the deferred declarations (r.late) after a successful import. After a failed one it warns that they are missing.
 func (a *app) finishRestore(ctx context.Context, r *collectionRestore, importErr error) error {
-	if r == nil || r.extend { // nothing was declared or written
+	if r == nil || r.needsExtend { // nothing was declared or written
 		return importErr
 	}
 	name, late := r.early.Name, listDeclarations(&r.late)
@@ -263,7 +263,7 @@ func (a *app) finishRestore(ctx context.Context, r *collectionRestore, importErr
 
 // restoreMaterialized creates a materialized query in place of an import, because only the query can write its rows.
 func (a *app) restoreMaterialized(ctx context.Context, r *collectionRestore) error {
-	if err := r.beforeRows(ctx); err != nil {
+	if err := r.prepareCollection(ctx); err != nil {
 		return err
 	}
 	note := r.early.Name + " is a materialized query and computes its rows itself; --rows-only imports those of the file into an ordinary collection"

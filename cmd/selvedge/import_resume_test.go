@@ -160,11 +160,11 @@ func withRefusedRow(rows, n int) string {
 
 func TestImportSendsNothingAfterRefusedRow(t *testing.T) {
 	t.Parallel()
-	const rows = bulkAfter + 2*bulkRows + 1
+	const rows = largeBatchThreshold + 2*largeBatchRows + 1
 	f := newFakeLocation(t)
 	f.aroundWrites(func(_ http.ResponseWriter, _ []byte, serve func()) { serve() })
-	file := write(t, "rows.jsonl", withRefusedRow(rows, bulkAfter+bulkRows-7))
-	f.command(t, "import", file, "--to", "c").want(t, exitFailed, "bad document key", fmt.Sprintf("imported %d,", bulkAfter+bulkRows-1))
+	file := write(t, "rows.jsonl", withRefusedRow(rows, largeBatchThreshold+largeBatchRows-7))
+	f.command(t, "import", file, "--to", "c").want(t, exitFailed, "bad document key", fmt.Sprintf("imported %d,", largeBatchThreshold+largeBatchRows-1))
 	rewrite(t, file, numbered(rows))
 	f.command(t, "import", file, "--to", "c", "--resume").want(t, exitDone, fmt.Sprintf("imported %d,", rows))
 	if n := len(f.documents("c")); n != rows {
@@ -175,7 +175,7 @@ func TestImportSendsNothingAfterRefusedRow(t *testing.T) {
 // The second large request is committed while the first fails. The next run stops before it has sent those rows again.
 func TestImportResumesOverlappingRequests(t *testing.T) {
 	t.Parallel()
-	const rows = bulkAfter + 2*bulkRows + 1
+	const rows = largeBatchThreshold + 2*largeBatchRows + 1
 	f := newFakeLocation(t)
 	overtaken := make(chan struct{})
 	overtake := sync.OnceFunc(func() { close(overtaken) })
@@ -190,7 +190,7 @@ func TestImportResumesOverlappingRequests(t *testing.T) {
 			overtake()
 		}
 	})
-	args := []string{"import", write(t, "rows.jsonl", withRefusedRow(rows, bulkAfter+1)), "--to", "c", "--resume"}
+	args := []string{"import", write(t, "rows.jsonl", withRefusedRow(rows, largeBatchThreshold+1)), "--to", "c", "--resume"}
 	f.command(t, append(args, "--on-error", "skip")...).want(t, exitFailed, "--resume goes on")
 	stopped := f.command(t, args...)
 	f.command(t, append(args, "--on-error", "skip")...).want(t, exitDone, fmt.Sprintf("imported %d, skipped 1", rows-1))

@@ -20,9 +20,9 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 	if len(rows) == 0 {
 		return nil, nil
 	}
-	items, err := r.client.InsertMany(ctx, r.o.to, jsonArray(rows), client.WriteOptions{
-		Overwrite: r.o.overwrite, IdempotencyKey: fmt.Sprintf("%s-%d-%d-%d-%t", r.state.callPrefix(), first, rows[0].Line, len(rows), r.o.overwrite) + keySuffix})
-	if refusal := refusalOfContent(err); refusal != nil {
+	items, err := r.client.InsertMany(ctx, r.flags.to, jsonArray(rows), client.WriteOptions{
+		Overwrite: r.flags.overwrite, IdempotencyKey: fmt.Sprintf("%s-%d-%d-%d-%t", r.state.idempotencyPrefix(), first, rows[0].Line, len(rows), r.flags.overwrite) + keySuffix})
+	if refusal := asContentError(err); refusal != nil {
 		if len(rows) == 1 {
 			rows[0].Err = refusal
 			return rows, nil
@@ -42,7 +42,7 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 	if err != nil {
 		return nil, err
 	}
-	r.answered.Store(true)
+	r.anyAccepted.Store(true)
 	if len(items) != len(rows) {
 		return nil, fmt.Errorf("the server answered for %d rows of %d", len(items), len(rows))
 	}
@@ -52,12 +52,12 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 			break
 		}
 	}
-	return r.refused(ctx, rows, items)
+	return r.refusedRows(ctx, rows, items)
 }
 
-// refused returns the rows that the server refused. A row whose outcome is still unknown after
+// refusedRows returns the rows that the server refused. A row whose outcome is still unknown after
 // retries ends the run instead, and a later run resends it.
-func (r *importRun) refused(ctx context.Context, rows []indexedRow, items []client.Item) ([]indexedRow, error) {
+func (r *importRun) refusedRows(ctx context.Context, rows []indexedRow, items []client.Item) ([]indexedRow, error) {
 	for i, item := range items {
 		if item.Err != nil && item.Err.Undecided() {
 			return nil, fmt.Errorf("the location did not decide on line %d: %w", rows[i].Line, item.Err)
@@ -101,7 +101,7 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 		return false, nil
 	case row.generatedKey:
 		return true, nil
-	case row.index >= r.sent || slices.Contains(r.ahead.Refused, row.index):
+	case row.index >= r.sentEarlier || slices.Contains(r.ahead.Refused, row.index):
 		return false, nil
 	}
 	var sent, stored map[string]any
@@ -110,10 +110,10 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 	}
 	key, _ := sent["_key"].(string)
 	var text json.RawMessage
-	if _, err := r.client.Get(ctx, r.o.to, key, &text); err != nil {
+	if _, err := r.client.Get(ctx, r.flags.to, key, &text); err != nil {
 		if client.IsNotFound(err) {
 			err = nil // removed since
-		} else if refusalOfContent(err) != nil {
+		} else if asContentError(err) != nil {
 			err = nil // the read needs a key that names a region, so the row is reported as a duplicate
 		}
 		return false, err
@@ -148,9 +148,9 @@ func sameContent(a, b any) bool {
 	return a == b
 }
 
-// refusalOfContent returns the refusal if the call's content caused it, rather than the
+// asContentError returns the server's error if the request's content caused it. It returns nil for other causes, such as the
 // caller's permissions or the location's state.
-func refusalOfContent(err error) *client.Error {
+func asContentError(err error) *client.Error {
 	var refusal *client.Error
 	if !errors.As(err, &refusal) {
 		return nil

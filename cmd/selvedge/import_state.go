@@ -22,19 +22,19 @@ import (
 // stateSuffix is appended to the input's name to name the state file.
 const stateSuffix = ".selvedge-import"
 
-// headBytes of a file are part of its identity.
+// headBytes is the length of the prefix of a file that is hashed for its fileIdentity.
 const headBytes = 64 << 10
 
-// target is where an import goes.
-type target struct {
+// importTarget is where an import goes.
+type importTarget struct {
 	URL        string `json:"url"`
 	Fabric     string `json:"fabric"`
 	Collection string `json:"collection"`
 	Region     string `json:"region,omitempty"`
 }
 
-// identity distinguishes files. An input that can be read only once has none.
-type identity struct {
+// fileIdentity detects a change of the input between runs. It is zero for an input that can be read only once.
+type fileIdentity struct {
 	Size     int64  `json:"size"`
 	Modified int64  `json:"modified"` // Unix nanoseconds
 	Head     string `json:"head"`     // a hash of the first headBytes
@@ -42,15 +42,15 @@ type identity struct {
 
 // importState is the progress of an import. It is stored beside the input.
 type importState struct {
-	// Run names the import in its calls' Idempotency-Keys and in the keys of its rows.
+	// Run is a random ID from which the Idempotency-Keys of requests and the generated keys of rows are derived.
 	Run string `json:"run"`
 	// Attempt gives retried rows new Idempotency-Keys when Run cannot change, because rows in doubt have keys derived from Run.
 	Attempt int `json:"attempt,omitempty"`
 	// Started is when the first run began, in Unix milliseconds. It is 0 in states of
 	// earlier versions, which let the server generate the keys of rows.
 	Started  int64         `json:"started,omitempty"`
-	Input    identity      `json:"input"`
-	Target   target        `json:"target"`
+	Input    fileIdentity  `json:"input"`
+	Target   importTarget  `json:"target"`
 	Rows     int64         `json:"rows"` // the index of the row at which a resumed run starts
 	Imported int64         `json:"imported"`
 	Skipped  int64         `json:"skipped"`
@@ -69,10 +69,10 @@ type importState struct {
 
 	file             string // empty if no state is stored
 	resumed          bool   // loaded from an earlier run
-	edited           bool   // the input has changed since; see relocate
+	edited           bool   // the input has changed since the earlier run; see relocate
 	ownsFile         bool   // the file on disk belongs to this import
 	fromOlderRelease bool   // an earlier release, which had no Reading, wrote it
-	hint             string // for the user
+	hint             string // a notice to print before the import starts
 }
 
 // importedAhead records what a stopped import did after the row at which it stopped. The
@@ -102,9 +102,9 @@ func isUnwritable(err error) bool {
 }
 
 // openImportState starts a new state or loads that of an earlier import.
-func openImportState(input string, id identity, resume bool, dest target) (*importState, error) {
+func openImportState(input string, id fileIdentity, resume bool, dest importTarget) (*importState, error) {
 	state := &importState{Run: rand.Text(), Started: time.Now().UnixMilli(), Input: id, Target: dest, Seen: emptyHash}
-	if id == (identity{}) {
+	if id == (fileIdentity{}) {
 		return state, nil
 	}
 	state.file = input + stateSuffix
@@ -142,19 +142,19 @@ func openImportState(input string, id identity, resume bool, dest target) (*impo
 	old.file, old.resumed, old.edited = state.file, true, old.Input != state.Input
 	old.ownsFile, old.fromOlderRelease = true, old.Reading == nil
 	if old.edited && (old.Seen == 0 || old.Sent > old.Rows) { // it is unknown which rows are imported
-		return nil, old.changed(input)
+		return nil, old.inputChangedError(input)
 	}
 	old.Input = state.Input
 	return &old, nil
 }
 
-// identify hashes the beginning of a file without moving its offset.
-func identify(file *os.File, info fs.FileInfo) (identity, error) {
+// identifyFile hashes the beginning of a file without moving its offset.
+func identifyFile(file *os.File, info fs.FileInfo) (fileIdentity, error) {
 	hash := sha256.New()
 	if _, err := io.Copy(hash, io.NewSectionReader(file, 0, headBytes)); err != nil {
-		return identity{}, err
+		return fileIdentity{}, err
 	}
-	return identity{info.Size(), info.ModTime().UnixNano(), hex.EncodeToString(hash.Sum(nil)[:16])}, nil
+	return fileIdentity{info.Size(), info.ModTime().UnixNano(), hex.EncodeToString(hash.Sum(nil)[:16])}, nil
 }
 
 // save replaces the state file atomically.
@@ -177,8 +177,8 @@ func (s *importState) save() error {
 	return nil
 }
 
-// callPrefix returns the prefix of the import's Idempotency-Keys.
-func (s *importState) callPrefix() string {
+// idempotencyPrefix returns the prefix of the import's Idempotency-Keys.
+func (s *importState) idempotencyPrefix() string {
 	if s.Attempt == 0 {
 		return s.Run
 	}
@@ -198,11 +198,11 @@ func (s *importState) saveForResume() error {
 	case s.resumable():
 		return s.save()
 	}
-	return s.finish()
+	return s.removeFile()
 }
 
-// finish removes the state file.
-func (s *importState) finish() error {
+// removeFile removes the state file.
+func (s *importState) removeFile() error {
 	if s.file == "" {
 		return nil
 	}
@@ -225,13 +225,13 @@ type rowKeys struct {
 // order.
 func (k rowKeys) of(index int64) string {
 	const digits = "0123456789abcdefghijklmnopqrstuv"
-	const ordered, orderBits, length = 12, 15, 24 // digits of time and index; bits by which the time is shifted; all digits
+	const sequenceDigits, timeShift, length = 12, 15, 24 // digits of time and index; bits by which the time is shifted; all digits
 	var name [64]byte
 	sum := sha256.Sum256(strconv.AppendInt(append(append(name[:0], k.run...), ' '), index, 10))
-	sequence, random := uint64(k.started)<<orderBits+uint64(index), binary.BigEndian.Uint64(sum[:])
+	sequence, random := uint64(k.started)<<timeShift+uint64(index), binary.BigEndian.Uint64(sum[:])
 	out := make([]byte, length)
-	for i := range ordered {
-		out[ordered-1-i], out[ordered+i] = digits[sequence&31], digits[random&31]
+	for i := range sequenceDigits {
+		out[sequenceDigits-1-i], out[sequenceDigits+i] = digits[sequence&31], digits[random&31]
 		sequence, random = sequence>>5, random>>5
 	}
 	return string(out)

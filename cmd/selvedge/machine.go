@@ -117,9 +117,9 @@ func (m *machineCommands) list(ctx context.Context, machines client.Machines, _ 
 
 // summarizeFabrics keeps the row of a machine short, however many fabrics it runs.
 func summarizeFabrics(names []string) string {
-	const shown = 3
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	const maxListed = 3
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
 	}
 	return cmp.Or(strings.Join(names, ", "), "-")
 }

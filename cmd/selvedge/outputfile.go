@@ -8,11 +8,11 @@ import (
 	"os"
 )
 
-// outputFile is a file that takes its name only when it is complete, or the standard output.
+// outputFile writes to NAME.unfinished and renames it to NAME when it is complete. The standard output, pipes and devices are written directly.
 type outputFile struct {
 	*bufio.Writer
-	file *os.File // nil for the standard output
-	name string   // the name that the file takes; empty if it is written in place
+	file      *os.File // nil for the standard output
+	finalName string   // empty if the file is written in place or is already published
 }
 
 // createOutput starts a file, or the standard output for "-". The caller must call discard.
@@ -20,10 +20,10 @@ func (a *app) createOutput(name string) (*outputFile, error) {
 	if name == "" || name == "-" {
 		return &outputFile{Writer: bufio.NewWriterSize(a.data(), 64<<10)}, nil
 	}
-	o := &outputFile{name: name}
+	o := &outputFile{finalName: name}
 	var err error
 	if info, statErr := os.Stat(name); statErr == nil && !info.Mode().IsRegular() { // a rename would replace the pipe or the device
-		o.name = ""
+		o.finalName = ""
 		o.file, err = os.OpenFile(name, os.O_WRONLY, 0)
 	} else if statErr == nil {
 		o.file, err = createWithMode(name+".unfinished", info.Mode().Perm())
@@ -50,7 +50,7 @@ func createWithMode(name string, mode os.FileMode) (*os.File, error) {
 // finish syncs the content, so that a crash cannot leave a partial file under the final name.
 func (o *outputFile) finish() error {
 	err := o.Flush()
-	if err == nil && o.name != "" {
+	if err == nil && o.finalName != "" {
 		err = errors.Join(o.file.Sync(), o.file.Close())
 	}
 	if err != nil && o.file != nil {
@@ -59,14 +59,14 @@ func (o *outputFile) finish() error {
 	return err
 }
 
-// publish gives a finished file its name.
+// publish renames a finished file to its final name.
 func (o *outputFile) publish() error {
-	if o.name == "" {
+	if o.finalName == "" {
 		return nil
 	}
-	err := os.Rename(o.file.Name(), o.name)
+	err := os.Rename(o.file.Name(), o.finalName)
 	if err == nil {
-		o.name = ""
+		o.finalName = ""
 	}
 	return err
 }
@@ -76,12 +76,12 @@ func (o *outputFile) discard() {
 	if o.file != nil {
 		_ = o.file.Close()
 	}
-	if o.name != "" {
+	if o.finalName != "" {
 		_ = os.Remove(o.file.Name())
 	}
 }
 
-// toFile writes to a file of that name, or to the standard output for "-".
+// toFile calls write with an outputFile and publishes it on success. The name "-" stands for the standard output.
 func (a *app) toFile(name string, write func(io.Writer) error) error {
 	out, err := a.createOutput(name)
 	if err != nil {

@@ -40,7 +40,7 @@ func (a *app) pipelineListCommand() *cobra.Command {
 				t := &table{head: []string{"PIPELINE", "READS", "WRITES", "EVENTS", "ROWS", "LATE", "FAULTS", "BACKLOG", "WAITS"}}
 				for i := range list {
 					p := &list[i]
-					t.add(p.Name, p.Reads, strings.Join(p.Writes, ", "), number(p.Events), number(p.Rows), number(p.Late), number(p.Faults), number(p.Backlog), p.Waits)
+					t.add(p.Name, p.Reads, strings.Join(p.Writes, ", "), formatInt64(p.Events), formatInt64(p.Rows), formatInt64(p.Late), formatInt64(p.Faults), formatInt64(p.Backlog), p.Waits)
 				}
 				t.print(w)
 			})
@@ -48,7 +48,7 @@ func (a *app) pipelineListCommand() *cobra.Command {
 	})
 }
 
-func number(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt64(n int64) string { return strconv.FormatInt(n, 10) }
 
 func (a *app) pipelineDeployCommand() *cobra.Command {
 	var name, messages string
@@ -65,7 +65,7 @@ func (a *app) pipelineDeployCommand() *cobra.Command {
 		Example: "  selvedge pipeline deploy averages.sql\n  selvedge pipeline deploy - --name hot < averages.sql\n  selvedge pipeline deploy averages.sql --try '{\"machine\":\"press\",\"temperature\":95}'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			text, err := a.programText(args[0])
+			text, err := a.readProgram(args[0])
 			if err != nil {
 				return err
 			}
@@ -95,7 +95,7 @@ func (a *app) pipelineDeployCommand() *cobra.Command {
 				if len(p.Created) > 0 {
 					fmt.Fprintf(w, "created: %s\n", strings.Join(p.Created, ", "))
 				}
-				printWarnings(w, &p)
+				printPipelineWarnings(w, &p)
 			})
 		},
 	}))
@@ -105,8 +105,8 @@ func (a *app) pipelineDeployCommand() *cobra.Command {
 	return c
 }
 
-// programText reads a program from a file, or with - from the standard input.
-func (a *app) programText(file string) (string, error) {
+// readProgram reads a program from a file, or with - from the standard input.
+func (a *app) readProgram(file string) (string, error) {
 	text, err := a.readText(file, maxDocument)
 	if err != nil {
 		return "", fmt.Errorf("program: %w", err)
@@ -134,7 +134,7 @@ func (a *app) pipelineShowCommand() *cobra.Command {
 	})
 }
 
-// showPipeline ends with a row for each partition (slice) of the input. Its Home is the location that processes it.
+// showPipeline prints a pipeline's program and progress, with a row for each input partition (slice) and the location that processes it (Home).
 func showPipeline(w io.Writer, p *client.Pipeline) {
 	fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(p.Text))
 	fmt.Fprintf(w, "%d events gave %d rows. %d events came late, %d faults are in %s.\n", p.Events, p.Rows, p.Late, max(p.Faults, p.FaultMessages), p.FaultsTo)
@@ -161,7 +161,7 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 		if s.Watermark != 0 {
 			watermark = time.UnixMilli(s.Watermark).UTC().Format("2006-01-02T15:04:05.000Z")
 		}
-		t.add(s.Name, s.Home, number(s.Backlog), watermark, s.Waits)
+		t.add(s.Name, s.Home, formatInt64(s.Backlog), watermark, s.Waits)
 	}
 	fmt.Fprintln(w)
 	t.print(w)
@@ -182,8 +182,8 @@ func (a *app) deployPipeline(ctx context.Context, c *client.Client, confirm *con
 	return c.DeployPipelineWith(ctx, name, text, o)
 }
 
-// printWarnings prints the warnings of a deployment.
-func printWarnings(w io.Writer, p *client.Pipeline) {
+// printPipelineWarnings prints the warnings of a deployment.
+func printPipelineWarnings(w io.Writer, p *client.Pipeline) {
 	for _, warning := range p.Warnings {
 		fmt.Fprintln(w, "note: "+warning)
 	}
@@ -212,7 +212,7 @@ func (a *app) pipelineMoveCommand() *cobra.Command {
 			}
 			return a.print(p, func(w io.Writer) {
 				fmt.Fprintf(w, "pipeline %s runs at %s\n", p.Name, locationsText(p.Locations))
-				printWarnings(w, &p)
+				printPipelineWarnings(w, &p)
 			})
 		},
 	})

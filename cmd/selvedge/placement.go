@@ -27,7 +27,7 @@ type placementFlags struct {
 	regions       bool
 }
 
-// withPlacement adds --users to the command for tenants' plans. With that flag it plans where locations should be.
+// withPlacement adds a second mode to `selvedge plan`, which otherwise manages tenants' limits: with --users it chooses cities for locations.
 func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 	var o placementFlags
 	f := c.Flags()
@@ -40,7 +40,7 @@ func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 	f.BoolVar(&o.regions, "regions", false, "also propose regions, one for each country with users and one for the European Economic Area")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.users != "" {
-			return a.placement(cmd.Context(), o)
+			return a.planLocations(cmd.Context(), o)
 		}
 		for _, name := range []string{"within", "budget", "cities", "keep", "avoid", "regions"} {
 			if f.Changed(name) {
@@ -55,12 +55,12 @@ func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 // loadCities indexes the gazetteer once for all commands of a process.
 var loadCities = sync.OnceValue(cities.Load)
 
-func (a *app) placement(ctx context.Context, o placementFlags) error {
+func (a *app) planLocations(ctx context.Context, o placementFlags) error {
 	if o.users == "-" && o.cities == "-" {
 		return usagef("the standard input cannot be both --users and --cities")
 	}
-	known := loadCities()
-	users, err := a.readPlaces(ctx, o.users, known)
+	gazetteer := loadCities()
+	users, err := a.readPlaces(ctx, o.users, gazetteer)
 	if err != nil {
 		return err
 	}
@@ -71,26 +71,26 @@ func (a *app) placement(ctx context.Context, o placementFlags) error {
 	for _, u := range users.Rows {
 		r.Users = append(r.Users, placement.Users{City: u.City, Country: u.Country, Latitude: u.Latitude, Longitude: u.Longitude, Count: u.Count})
 	}
-	if r.Cities, err = a.candidates(ctx, o.cities, known); err != nil {
+	if r.Cities, err = a.candidateCities(ctx, o.cities, gazetteer); err != nil {
 		return err
 	}
 	for _, name := range o.avoid {
-		country, found := known.Country(name)
+		country, found := gazetteer.Country(name)
 		if !found {
 			return usagef("--avoid %s: there is no such country; want a name or a code, as in KP", name)
 		}
 		r.Cities = slices.DeleteFunc(r.Cities, func(c placement.Place) bool { return c.Country == country })
 	}
-	if err := keepCities(&r, o.keep, known); err != nil {
+	if err := keepCities(&r, o.keep, gazetteer); err != nil {
 		return err
 	}
 	plan, err := placement.Make(r, a.planningProgress(ctx))
 	if err != nil {
 		return placementError(err)
 	}
-	result := newPlacementResult(o, plan, users, known)
+	result := newPlacementResult(o, plan, users, gazetteer)
 	if o.regions {
-		result.Regions = proposeRegions(r, plan, known)
+		result.Regions = proposeRegions(r, plan, gazetteer)
 	}
 	return a.print(result, result.print)
 }
@@ -105,13 +105,13 @@ func placementError(err error) error {
 }
 
 // readPlaces reads a file and prints the assumptions that it made.
-func (a *app) readPlaces(ctx context.Context, name string, known *cities.Cities) (*userfile.File, error) {
+func (a *app) readPlaces(ctx context.Context, name string, gazetteer *cities.Cities) (*userfile.File, error) {
 	in, err := a.openInput(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	defer in.close()
-	file, err := userfile.Read(in.rows(), known)
+	file, err := userfile.Read(in.rowfileInput(), gazetteer)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -124,15 +124,15 @@ func (a *app) readPlaces(ctx context.Context, name string, known *cities.Cities)
 // minCityPopulation is the population that a built-in city needs to be a candidate.
 const minCityPopulation = 300_000
 
-// candidates returns the cities of the operator's file, or the large built-in ones.
-func (a *app) candidates(ctx context.Context, file string, known *cities.Cities) (out []placement.Place, err error) {
+// candidateCities returns the cities of the operator's file, or the large built-in ones.
+func (a *app) candidateCities(ctx context.Context, file string, gazetteer *cities.Cities) (out []placement.Place, err error) {
 	if file == "" {
-		for _, c := range known.Largest(minCityPopulation) {
+		for _, c := range gazetteer.Largest(minCityPopulation) {
 			out = append(out, placement.Place{City: c.Name, Country: c.Country, Latitude: c.Latitude, Longitude: c.Longitude})
 		}
 		return out, nil
 	}
-	list, err := a.readPlaces(ctx, file, known)
+	list, err := a.readPlaces(ctx, file, gazetteer)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (a *app) candidates(ctx context.Context, file string, known *cities.Cities)
 		return nil, advise(fmt.Errorf("%s: it has cities that are not known: %s", file, unknownNames(unknown)), "give these rows a latitude and a longitude")
 	}
 	for _, c := range list.Rows {
-		near := known.Nearest(c.Latitude, c.Longitude)
+		near := gazetteer.Nearest(c.Latitude, c.Longitude)
 		c.City, c.Country = cmp.Or(c.City, c.ID, near.Name), cmp.Or(c.Country, near.Country)
 		out = append(out, placement.Place{ID: c.ID, City: c.City, Country: c.Country, Latitude: c.Latitude, Longitude: c.Longitude})
 	}
@@ -161,13 +161,13 @@ func unknownNames(rows []userfile.Row) string {
 }
 
 // keepCities resolves the cities that the plan must keep, among the candidates or in the built-in table.
-func keepCities(r *placement.Request, names []string, known *cities.Cities) error {
+func keepCities(r *placement.Request, names []string, gazetteer *cities.Cities) error {
 	for _, name := range names {
 		at := slices.IndexFunc(r.Cities, func(c placement.Place) bool {
 			return cities.Fold(c.City) == cities.Fold(name) || c.ID != "" && c.ID == name
 		})
 		if at < 0 {
-			city, found := known.Find(name, "", "")
+			city, found := gazetteer.Find(name, "", "")
 			if !found {
 				return usagef("--keep %s: there is no such city; check the spelling, or give it with its coordinates in a list of --cities", name)
 			}

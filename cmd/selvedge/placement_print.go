@@ -16,22 +16,22 @@ import (
 
 // placementResult is the JSON form of a plan of locations.
 type placementResult struct {
-	LimitMs     float64           `json:"withinMilliseconds"`
-	Budget      int               `json:"budget"`
-	Users       float64           `json:"users"`
-	UsersWithin float64           `json:"usersWithin"` // those within LimitMs of a location
-	Share       float64           `json:"shareWithin"`
-	Median      float64           `json:"medianMilliseconds"`
-	P99         float64           `json:"p99Milliseconds"`
-	Locations   []plannedLocation `json:"locations"`
-	Next        *nextLocation     `json:"next,omitempty"` // the best city for one more location
-	FarPlaces   int               `json:"farPlaces"`      // places with users beyond LimitMs; Far lists the slowest
-	Far         []farUsers        `json:"farthest"`
-	Unknown     float64           `json:"usersOfUnknownPlaces,omitempty"`
-	Names       []string          `json:"unknownPlaces,omitempty"`
-	ByCountry   float64           `json:"usersByCountryAlone,omitempty"`
-	Unlisted    []string          `json:"unlistedCities,omitempty"` // unknown cities in known countries
-	Regions     []proposedRegion  `json:"regions,omitempty"`
+	LimitMs          float64           `json:"withinMilliseconds"`
+	Budget           int               `json:"budget"`
+	Users            float64           `json:"users"`
+	UsersWithin      float64           `json:"usersWithin"` // those within LimitMs of a location
+	Share            float64           `json:"shareWithin"`
+	Median           float64           `json:"medianMilliseconds"`
+	P99              float64           `json:"p99Milliseconds"`
+	Locations        []plannedLocation `json:"locations"`
+	Next             *nextLocation     `json:"next,omitempty"` // the best city for one more location
+	FarPlaces        int               `json:"farPlaces"`      // places with users beyond LimitMs; Far lists the slowest
+	Far              []farUsers        `json:"farthest"`
+	UnknownUsers     float64           `json:"usersOfUnknownPlaces,omitempty"`
+	UnknownPlaces    []string          `json:"unknownPlaces,omitempty"`
+	CountryOnlyUsers float64           `json:"usersByCountryAlone,omitempty"`
+	Unlisted         []string          `json:"unlistedCities,omitempty"` // unknown cities in known countries
+	Regions          []proposedRegion  `json:"regions,omitempty"`
 }
 
 type plannedLocation struct {
@@ -45,6 +45,7 @@ type plannedLocation struct {
 	UsersOnlyHere float64 `json:"usersOnlyHere"` // users within the limit of this location alone
 }
 
+// nextLocation is the best city for one more location. Users and Share are what it would bring within the round-trip limit.
 type nextLocation struct {
 	City      string  `json:"city"`
 	Country   string  `json:"country,omitempty"`
@@ -54,6 +55,7 @@ type nextLocation struct {
 	Share     float64 `json:"share"`
 }
 
+// farUsers are the users of one place whose round trip to the nearest location exceeds the limit.
 type farUsers struct {
 	City         string  `json:"city"`
 	Country      string  `json:"country,omitempty"`
@@ -70,28 +72,28 @@ const (
 	maxUnknownListed = 10
 )
 
-func tripMs(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+func roundTripMs(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-func newPlacementResult(o placementFlags, p *placement.Plan, users *userfile.File, known *cities.Cities) *placementResult {
-	r := &placementResult{LimitMs: tripMs(o.maxRoundTrip), Budget: o.budget, Users: p.Users, UsersWithin: p.Near, Share: p.Near / p.Users,
-		Median: tripMs(p.Typical), P99: tripMs(p.Slow), FarPlaces: len(p.Far), ByCountry: users.ByCountry, Unlisted: users.Unlisted, Far: []farUsers{}}
+func newPlacementResult(o placementFlags, p *placement.Plan, users *userfile.File, gazetteer *cities.Cities) *placementResult {
+	r := &placementResult{LimitMs: roundTripMs(o.maxRoundTrip), Budget: o.budget, Users: p.Users, UsersWithin: p.Near, Share: p.Near / p.Users,
+		Median: roundTripMs(p.Typical), P99: roundTripMs(p.Slow), FarPlaces: len(p.Far), CountryOnlyUsers: users.ByCountry, Unlisted: users.Unlisted, Far: []farUsers{}}
 	for _, l := range p.Locations {
 		r.Locations = append(r.Locations, plannedLocation{l.ID, l.City, l.Country, l.Latitude, l.Longitude, l.Kept, l.Near, l.Alone})
 	}
 	for _, f := range p.Far[:min(len(p.Far), maxFarListed)] {
 		if f.City == "" {
-			near := known.Nearest(f.Latitude, f.Longitude)
+			near := gazetteer.Nearest(f.Latitude, f.Longitude)
 			f.City, f.Country = "near "+near.Name, near.Country
 		}
-		r.Far = append(r.Far, farUsers{f.City, f.Country, f.Latitude, f.Longitude, f.Count, f.Nearest, tripMs(f.RoundTrip)})
+		r.Far = append(r.Far, farUsers{f.City, f.Country, f.Latitude, f.Longitude, f.Count, f.Nearest, roundTripMs(f.RoundTrip)})
 	}
 	if n := p.Next; n != nil {
 		r.Next = &nextLocation{n.City, n.Country, n.Latitude, n.Longitude, p.Gain, p.Gain / p.Users}
 	}
 	for _, row := range users.Unknown {
-		r.Unknown += row.Count
-		if len(r.Names) < maxUnknownListed {
-			r.Names = append(r.Names, cmp.Or(row.City, "(empty)"))
+		r.UnknownUsers += row.Count
+		if len(r.UnknownPlaces) < maxUnknownListed {
+			r.UnknownPlaces = append(r.UnknownPlaces, cmp.Or(row.City, "(empty)"))
 		}
 	}
 	return r
@@ -115,12 +117,14 @@ func quotedList(names []string) string {
 	return strings.Join(quoted, ", ")
 }
 
-// percent rounds down, so that 100 % means all.
-func percent(fraction float64) string { return fmt.Sprintf("%g %%", math.Floor(fraction*1000)/10) }
+// formatPercent rounds down, so that 100 % means all.
+func formatPercent(fraction float64) string {
+	return fmt.Sprintf("%g %%", math.Floor(fraction*1000)/10)
+}
 
 func (r *placementResult) print(w io.Writer) {
 	fmt.Fprintf(w, "%s of %s users are within %g ms of %s. The median round trip is %.0f ms, 99 %% of the users have %.0f ms or less.\n\n",
-		percent(r.Share), formatUsers(r.Users), r.LimitMs, countLocations(len(r.Locations)), r.Median, r.P99)
+		formatPercent(r.Share), formatUsers(r.Users), r.LimitMs, countLocations(len(r.Locations)), r.Median, r.P99)
 	t := &table{head: []string{"LOCATION", "COUNTRY", "LATITUDE", "LONGITUDE", "USERS", "ONLY HERE"}}
 	for _, l := range r.Locations {
 		name := l.City
@@ -147,17 +151,17 @@ func (r *placementResult) print(w io.Writer) {
 	fmt.Fprintln(w)
 	switch {
 	case r.Next != nil:
-		fmt.Fprintf(w, "One more location, in %s, would bring %s (%s users) more within %g ms.\n", plain([]string{r.Next.City})[0], percent(r.Next.Share), formatUsers(r.Next.Users), r.LimitMs)
+		fmt.Fprintf(w, "One more location, in %s, would bring %s (%s users) more within %g ms.\n", plain([]string{r.Next.City})[0], formatPercent(r.Next.Share), formatUsers(r.Next.Users), r.LimitMs)
 	case len(r.Far) > 0:
 		fmt.Fprintln(w, "One more location would bring nobody within the limit: no city of the list is near enough to those who are left.")
 	default:
 		fmt.Fprintln(w, "One more location would bring nobody within the limit: everybody is.")
 	}
-	if r.Unknown > 0 {
-		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %s. Check the spelling, or give these rows a latitude and a longitude.\n", formatUsers(r.Unknown), quotedList(r.Names))
+	if r.UnknownUsers > 0 {
+		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %s. Check the spelling, or give these rows a latitude and a longitude.\n", formatUsers(r.UnknownUsers), quotedList(r.UnknownPlaces))
 	}
-	if r.ByCountry > 0 {
-		fmt.Fprintf(w, "Users of whom only the country is known (%s) count as spread over its cities.\n", formatUsers(r.ByCountry))
+	if r.CountryOnlyUsers > 0 {
+		fmt.Fprintf(w, "Users of whom only the country is known (%s) count as spread over its cities.\n", formatUsers(r.CountryOnlyUsers))
 	}
 	if len(r.Unlisted) > 0 {
 		fmt.Fprintf(w, "Among them are those of cities that the table lacks: %s. Check the spelling, or give these rows a latitude and a longitude.\n", quotedList(r.Unlisted))

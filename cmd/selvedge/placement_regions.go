@@ -20,7 +20,7 @@ type proposedRegion struct {
 }
 
 // proposeRegions proposes the regions for a plan. Users who have only coordinates get the country of the nearest city.
-func proposeRegions(r placement.Request, plan *placement.Plan, known *cities.Cities) (out []proposedRegion) {
+func proposeRegions(r placement.Request, plan *placement.Plan, gazetteer *cities.Cities) (out []proposedRegion) {
 	countries := map[[2]int]string{} // by tenths of a degree, because each search reads all cities
 	for i, u := range r.Users {
 		if u.Country != "" {
@@ -28,7 +28,7 @@ func proposeRegions(r placement.Request, plan *placement.Plan, known *cities.Cit
 		}
 		cell := [2]int{int(u.Latitude * 10), int(u.Longitude * 10)}
 		if countries[cell] == "" {
-			countries[cell] = known.Nearest(u.Latitude, u.Longitude).Country
+			countries[cell] = gazetteer.Nearest(u.Latitude, u.Longitude).Country
 		}
 		r.Users[i].Country = countries[cell]
 	}
@@ -52,7 +52,7 @@ func printProposedRegions(w io.Writer, regions []proposedRegion) {
 	fmt.Fprint(w, "\nRegions that keep each user's data in their country, or in the European Economic Area:\n\n")
 	t := &table{head: []string{"REGION", "USERS", "WITHIN THE LIMIT", "LOCATIONS", "ADD"}}
 	for _, r := range regions {
-		t.add(r.Name, formatUsers(r.Users), percent(r.UsersWithin/r.Users), cmp.Or(strings.Join(r.Locations, ", "), "none"), r.Add)
+		t.add(r.Name, formatUsers(r.Users), formatPercent(r.UsersWithin/r.Users), cmp.Or(strings.Join(r.Locations, ", "), "none"), r.Add)
 	}
 	t.print(w)
 	fmt.Fprintln(w, "\nA region needs two locations to survive the loss of one. To plan with a city under ADD, name it in --keep.")

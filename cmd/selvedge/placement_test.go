@@ -19,7 +19,7 @@ func TestPlacement(t *testing.T) {
 	r := runWith(t, "", nowhere, "plan", "--users", users, "--keep", "Paris,sydney", "--budget", "3", "--output", "json")
 	r.want(t, exitDone)
 	var plan placementResult
-	if err := json.Unmarshal([]byte(r.out), &plan); err != nil || len(plan.Locations) != 3 || plan.Share != 1 || plan.Unknown != 500 ||
+	if err := json.Unmarshal([]byte(r.out), &plan); err != nil || len(plan.Locations) != 3 || plan.Share != 1 || plan.UnknownUsers != 500 ||
 		plan.Locations[0].City != "Paris" || !plan.Locations[1].Kept || plan.Locations[2].City != "Chicago" || plan.Locations[2].Kept {
 		t.Errorf("%v: %s", err, r.out)
 	}

@@ -21,11 +21,11 @@ type promiseFlags struct {
 }
 
 func (p *promiseFlags) add(c *cobra.Command) {
-	p.addPromises(c)
+	p.bindPromises(c)
 	c.Flags().StringVar(&p.consistency, "consistency", "", "default consistency of reads: session (the default), bounded=500ms or stable")
 }
 
-func (p *promiseFlags) addPromises(c *cobra.Command) {
+func (p *promiseFlags) bindPromises(c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&p.strong, "strong", false, "give each document a home, which follows the requests")
 	f.StringVar(&p.home, "home", "", "strong, with this home: document, collection, or a field that names a location")
@@ -35,7 +35,7 @@ func (p *promiseFlags) addPromises(c *cobra.Command) {
 	f.StringSliceVar(&p.increasing, "increasing", nil, "fields that only grow, until they are sealed")
 }
 
-// put adds the promises to the description of a collection.
+// put sets the promises and the default consistency in spec.
 func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 	spec.Strong, spec.Consistency = client.Home(p.home), p.consistency
 	if p.strong && p.home == "" {

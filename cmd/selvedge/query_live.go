@@ -13,14 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 )
 
-// readsClock finds calls of the only function whose value changes with the time.
-var readsClock = regexp.MustCompile(`(?i)\bDATE_NOW\s*\(`)
+// dateNowCall matches calls of DATE_NOW, the only function whose value changes with time.
+var dateNowCall = regexp.MustCompile(`(?i)\bDATE_NOW\s*\(`)
 
 // watchQuery prints the result of a query whenever it changes. On a terminal
 // each result replaces the previous one; elsewhere it is appended.
 func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, f *queryFlags) error {
 	every := f.every
-	if every == 0 && readsClock.MatchString(q.Text) {
+	if every == 0 && dateNowCall.MatchString(q.Text) {
 		every = time.Second
 	}
 	live := c.Live(q, every)
@@ -34,7 +34,7 @@ func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, 
 			return err
 		}
 		var b bytes.Buffer
-		if err := a.printResult(ctx, &b, rows, q.Text, f); err != nil {
+		if err := a.printLiveResult(ctx, &b, rows, q.Text, f); err != nil {
 			return err
 		}
 		if !inPlace && a.flags.output != outputLines {
@@ -51,8 +51,8 @@ func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, 
 	}
 }
 
-// printResult prints one result of a live query. An interrupt does not cut it short.
-func (a *app) printResult(ctx context.Context, out io.Writer, rows []json.RawMessage, query string, f *queryFlags) error {
+// printLiveResult prints one result of a live query. An interrupt does not cut it short.
+func (a *app) printLiveResult(ctx context.Context, out io.Writer, rows []json.RawMessage, query string, f *queryFlags) error {
 	w, release := a.rowWriter(context.WithoutCancel(ctx), out, query, f)
 	defer release()
 	for _, row := range rows {

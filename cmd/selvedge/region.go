@@ -23,13 +23,13 @@ type regionCommands struct {
 
 func (r *regionCommands) command() *cobra.Command {
 	const createExample = "  selvedge region create eu --locations fra"
-	list := r.with(r.list, &cobra.Command{Use: "list", Short: "List the regions of a fabric", Example: "  selvedge region list", Args: cobra.NoArgs})
-	show := r.with(r.show, &cobra.Command{Use: "show REGION", Short: "Show a region and the URLs of its members", Example: "  selvedge region show eu", Args: cobra.ExactArgs(1)})
-	create := r.with(r.create, &cobra.Command{Use: "create REGION", Short: "Create a region at some of the fabric's locations", Example: createExample, Args: cobra.ExactArgs(1)})
-	update := r.with(r.update, &cobra.Command{Use: "update REGION", Short: "Change the locations of a region, or what other locations get", Args: cobra.ExactArgs(1),
+	list := r.withAction(r.list, &cobra.Command{Use: "list", Short: "List the regions of a fabric", Example: "  selvedge region list", Args: cobra.NoArgs})
+	show := r.withAction(r.show, &cobra.Command{Use: "show REGION", Short: "Show a region and the URLs of its members", Example: "  selvedge region show eu", Args: cobra.ExactArgs(1)})
+	create := r.withAction(r.create, &cobra.Command{Use: "create REGION", Short: "Create a region at some of the fabric's locations", Example: createExample, Args: cobra.ExactArgs(1)})
+	update := r.withAction(r.update, &cobra.Command{Use: "update REGION", Short: "Change the locations of a region, or what other locations get", Args: cobra.ExactArgs(1),
 		Long:    "Change the given settings of a region. New locations copy it. Those that are left out hand over their writes, and then\ndelete their copies.",
 		Example: "  selvedge region update eu --locations fra,syd\n  selvedge region update eu --outside aggregates --public orders.status"})
-	drop := r.with(r.drop, &cobra.Command{Use: "drop REGION", Short: "Remove a region with all its rows", Example: "  selvedge region drop eu --yes", Args: cobra.ExactArgs(1)})
+	drop := r.withAction(r.drop, &cobra.Command{Use: "drop REGION", Short: "Remove a region with all its rows", Example: "  selvedge region drop eu --yes", Args: cobra.ExactArgs(1)})
 	for _, c := range []*cobra.Command{create, update} {
 		c.Flags().StringSliceVar(&r.change.Locations, "locations", nil, "the locations that store the region's rows")
 		c.Flags().StringVar(&r.change.Outside, "outside", "", "what other locations get: refuse (the default of a new region), aggregates or forward")
@@ -41,7 +41,8 @@ func (r *regionCommands) command() *cobra.Command {
 		list, show, create, update, r.confirm.flag(drop))
 }
 
-func (r *regionCommands) with(run func(ctx context.Context, name string) error, c *cobra.Command) *cobra.Command {
+// withAction makes c connect to the server and then call run with the region's name, if there is one.
+func (r *regionCommands) withAction(run func(ctx context.Context, name string) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		connected, err := r.app.connect(true)
 		if err != nil {

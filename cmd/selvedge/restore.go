@@ -23,7 +23,7 @@ type restoreFlags struct {
 	at         string
 	erasures   []string // files that list the persons (data subjects) whose rows must stay erased; see erasureList
 	point      backup.Point
-	collection recoveryFlags
+	collection collectionRestoreFlags
 }
 
 const restoreHelp = `Make a data folder from a backup, while no location runs on it. The folder must be empty or missing. The location
@@ -65,8 +65,8 @@ func (a *app) restoreCommand() *cobra.Command {
 	f.StringVar(&o.at, "at", "", "restore the writes before this time, such as 2026-01-31T14:05:00Z (default: the newest state that can be restored)")
 	f.StringVar(&o.point.Generation, "generation", "", "history to restore, if the backup has several for that time")
 	f.StringArrayVar(&o.erasures, "erasures", nil, "file from selvedge erasures: the data subjects to leave out (repeatable)")
-	o.bucket.add(c)
-	o.collection.add(c)
+	o.bucket.bind(c)
+	o.collection.bind(c)
 	return c
 }
 
@@ -75,7 +75,7 @@ func (o *restoreFlags) parse(cmd *cobra.Command) error {
 	if r.Data == "" && o.collection.name == "" {
 		return usagef("--data is missing: the folder to make; or --collection, to restore one into the running planet")
 	}
-	if err := checkSource(cmd, r.Backup, "at", "generation"); err != nil {
+	if err := checkBackupSource(cmd, r.Backup, "at", "generation"); err != nil {
 		return err
 	}
 	if r.DiscardDamagedLog && s3.IsURL(r.Backup) {

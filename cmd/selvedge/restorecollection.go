@@ -18,9 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// recoveryFlags describe the restore of one collection. It is exported from an isolated copy of the backup and imported with the
-// caller's rights, so that the running cluster (the planet) checks and replicates it like any other writes.
-type recoveryFlags struct {
+// collectionRestoreFlags are the flags of `restore --collection`. The collection is exported from an isolated copy of the
+// backup and imported with the caller's permissions, so that the running cluster (the planet) checks and replicates it like any
+// other writes.
+type collectionRestoreFlags struct {
 	name, target, tenant, onError string
 	replace, overwrite, rowsOnly  bool
 	confirmation                  confirmation
@@ -28,7 +29,7 @@ type recoveryFlags struct {
 	omittedSubjects               int    // erased or moved persons (data subjects) whose rows are not restored
 }
 
-func (o *recoveryFlags) add(c *cobra.Command) {
+func (o *collectionRestoreFlags) bind(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.name, "collection", "", "restore only this collection of --fabric, into the running planet")
 	f.StringVar(&o.target, "as", "", "name of the restored collection (default: its own)")
@@ -41,7 +42,7 @@ func (o *recoveryFlags) add(c *cobra.Command) {
 	o.confirmation.flag(c)
 }
 
-func (o *recoveryFlags) check(cmd *cobra.Command) error {
+func (o *collectionRestoreFlags) check(cmd *cobra.Command) error {
 	switch {
 	case o.name == "":
 		return refuseFlags(cmd, "belongs to --collection", "as", "tenant", "replace", "overwrite", "rows-only", "on-error", "yes",
@@ -59,7 +60,7 @@ func (o *recoveryFlags) check(cmd *cobra.Command) error {
 	return refuseFlags(cmd, "belongs to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log")
 }
 
-func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error {
+func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restorer) error {
 	a.flags.region = o.region
 	planet, err := a.connect(true)
 	if err != nil {
@@ -98,7 +99,7 @@ func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error 
 }
 
 // checkTarget refuses an existing collection unless the flags say what to do with it.
-func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) (exists bool, err error) {
+func (o *collectionRestoreFlags) checkTarget(ctx context.Context, planet *client.Client) (exists bool, err error) {
 	existing, err := planet.InRegion("").Collection(ctx, o.target)
 	switch missing := client.NumOf(err) == client.NumCollectionNotFound; {
 	case o.region != "" && (missing && o.rowsOnly || err == nil && existing.Placement == nil):
@@ -131,7 +132,7 @@ func placedRestoreError(name string) error {
 }
 
 // addLiveErasures makes the restore omit the data subjects that the running region has erased or moved away.
-func (o *recoveryFlags) addLiveErasures(ctx context.Context, planet *client.Client, r *node.Restorer) error {
+func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, planet *client.Client, r *node.Restorer) error {
 	name := node.RegionName{Tenant: o.tenant, Fabric: planet.FabricName(), Region: o.region}
 	if _, listed := r.Erasures[name]; !listed && len(r.Erasures) > 0 {
 		return usagef("--erasures has no list for %s", name)
@@ -166,7 +167,7 @@ func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, e
 }
 
 // extract writes the collection of the backup to a file, with its definition beside it.
-func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
+func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
 	bar := progress.OfBytes(a.err, "read")
 	r.Progress = bar.Set
 	scope := fabric
@@ -206,7 +207,7 @@ func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fa
 }
 
 // load imports an extracted collection. It passes the file as the standard input, because a temporary file cannot be resumed.
-func (o *recoveryFlags) load(ctx context.Context, a *app, planet *client.Client, file string) error {
+func (o *collectionRestoreFlags) load(ctx context.Context, a *app, planet *client.Client, file string) error {
 	definition, err := readDefinitionFile(file + definitionSuffix)
 	if err != nil {
 		return err
@@ -218,14 +219,14 @@ func (o *recoveryFlags) load(ctx context.Context, a *app, planet *client.Client,
 	defer func() { _ = documents.Close() }()
 	exists, err := o.checkTarget(ctx, planet) // again, because the extraction can take long
 	if err == nil && exists && o.replace {
-		err = o.drop(ctx, planet, definition.Collection)
+		err = o.dropTarget(ctx, planet, definition.Collection)
 	}
 	if err != nil {
 		return err
 	}
 	a.in = documents
 	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
-		reading: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
+		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
 	if err == nil {
 		err = o.loadSeals(ctx, a, planet, file)
 	}
@@ -241,8 +242,8 @@ func (o *recoveryFlags) load(ctx context.Context, a *app, planet *client.Client,
 	return err
 }
 
-// drop removes the target, unless the import would then refuse to create it.
-func (o *recoveryFlags) drop(ctx context.Context, planet *client.Client, d client.Definition) error {
+// dropTarget drops the existing collection. It first checks the references of d, which would otherwise fail the import after the drop.
+func (o *collectionRestoreFlags) dropTarget(ctx context.Context, planet *client.Client, d client.Definition) error {
 	early, _ := splitDefinition(d)
 	if err := (&collectionRestore{client: planet, file: "the backup", early: early}).checkReferences(ctx); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// erasureList is what a restore needs of the reply of GET /regions/{region}/erasures. Each record is the hashed name of a
-// data subject: a person whose rows were erased or moved to another region.
+// erasureList holds the fields of the reply to GET /regions/{region}/erasures that a restore needs. Each record is the hashed
+// name of a data subject: a person whose rows were erased or moved to another region.
 type erasureList struct {
 	Tenant, Fabric, Region string
 	Result                 []struct {
@@ -66,7 +66,7 @@ func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error
 	}
 }
 
-// reportErasures tells what became of each region and each list, and returns the numbers of erased subjects by region.
+// reportErasures prints for each region whether its erasure list was applied, and returns the number of erased subjects by region.
 func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []node.RestoredRegion) map[string]int {
 	erased := map[string]int{}
 	for _, g := range regions {

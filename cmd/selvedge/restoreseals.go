@@ -26,8 +26,8 @@ type sealedField struct {
 	Value json.RawMessage `json:"value"`
 }
 
-// extractSeals lists the seals of exported documents, which the export does not show.
-func (o *recoveryFlags) extractSeals(ctx context.Context, a *app, source *client.Client, file string) error {
+// extractSeals writes the sealed fields of the exported documents to a second file, because the export does not record them.
+func (o *collectionRestoreFlags) extractSeals(ctx context.Context, a *app, source *client.Client, file string) error {
 	definition, err := readDefinitionFile(file + definitionSuffix)
 	if err != nil {
 		return err
@@ -65,31 +65,31 @@ func (o *recoveryFlags) extractSeals(ctx context.Context, a *app, source *client
 var errValueChanged = errors.New("its value is not that of the backup")
 
 // loadSeals seals a field only if it still has the value from the backup, because a seal cannot be taken back.
-func (o *recoveryFlags) loadSeals(ctx context.Context, a *app, planet *client.Client, file string) error {
+func (o *collectionRestoreFlags) loadSeals(ctx context.Context, a *app, planet *client.Client, file string) error {
 	if _, err := os.Stat(file + sealsSuffix); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	bar := progress.OfRows(a.err, "sealed", 0, false)
 	defer bar.Close()
-	var warning sync.Mutex
+	var warningMu sync.Mutex
 	return visitJSONLines(ctx, file+sealsSuffix, func(ctx context.Context, want sealedField) error {
-		hasValue := func(seal client.Seal, err error) error {
+		checkValue := func(seal client.Seal, err error) error {
 			if err == nil && canonicalJSON(seal.Value) != canonicalJSON(want.Value) {
 				return errValueChanged
 			}
 			return err
 		}
-		err := hasValue(planet.Sealing(ctx, o.target, want.Key, want.Field, false))
+		err := checkValue(planet.Sealing(ctx, o.target, want.Key, want.Field, false))
 		if err == nil { // check the value again, because a write may come between the two requests
-			err = hasValue(planet.Seal(ctx, o.target, want.Key, want.Field, false))
+			err = checkValue(planet.Seal(ctx, o.target, want.Key, want.Field, false))
 		}
 		switch {
 		case err == nil:
 			bar.Rows(1)
 		case client.NumOf(err) == client.NumDocumentNotFound: // it was skipped, or has expired
 		case errors.Is(err, errValueChanged) && o.onError == "skip":
-			warning.Lock()
-			defer warning.Unlock()
+			warningMu.Lock()
+			defer warningMu.Unlock()
 			bar.Message(fmt.Sprintf("warning: the seal of %q in %q is not restored: %v", want.Field, want.Key, err))
 		default:
 			return fmt.Errorf("seal %q in %q: %w", want.Field, want.Key, err)
@@ -98,7 +98,7 @@ func (o *recoveryFlags) loadSeals(ctx context.Context, a *app, planet *client.Cl
 	})
 }
 
-// visitJSONLines visits the values of a file concurrently, up to the first error.
+// visitJSONLines calls visit for each value of a JSON Lines file, on up to sealWorkers goroutines. It stops at the first error.
 func visitJSONLines[T any](ctx context.Context, file string, visit func(context.Context, T) error) error {
 	in, err := os.Open(file)
 	if err != nil {

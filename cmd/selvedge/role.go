@@ -27,12 +27,12 @@ func (a *app) roleCommand() *cobra.Command {
 // roleFlags describe a role.
 type roleFlags struct{ read, write, hide, rows, memberships, publish, subscribe []string }
 
-func (w *roleFlags) given() bool {
+func (w *roleFlags) isAnySet() bool {
 	return len(w.read)+len(w.write)+len(w.hide)+len(w.rows)+len(w.memberships)+len(w.publish)+len(w.subscribe) > 0
 }
 
-// role builds the role. The right to write a collection includes reading it.
-func (w *roleFlags) role() (client.Role, error) {
+// buildRole builds the role. The right to write a collection includes reading it.
+func (w *roleFlags) buildRole() (client.Role, error) {
 	r := client.Role{Collections: map[string][]string{}, Fields: map[string]client.RoleFields{}, Rows: map[string]string{}, Topics: map[string][]string{}}
 	for _, pattern := range w.publish {
 		r.Topics[pattern] = append(r.Topics[pattern], "publish")
@@ -94,19 +94,19 @@ func (a *app) roleSetCommand() *cobra.Command {
 			"  selvedge role set reporter '{\"fabric\": [\"read\"], \"operations\": {\"deny\": [\"exportCollection\"]}}'",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := w.role()
-			if err == nil && w.given() && len(args) > 1 {
+			r, err := w.buildRole()
+			if err == nil && w.isAnySet() && len(args) > 1 {
 				err = usagef("give the rules either as flags or as JSON")
 			}
 			if err != nil {
 				return err
 			}
-			if !w.given() {
+			if !w.isAnySet() {
 				text, err := a.document(args[1:])
 				if err != nil {
 					return err
 				}
-				if r, err = readRole(text); err != nil {
+				if r, err = parseRole(text); err != nil {
 					return err
 				}
 			}
@@ -119,7 +119,7 @@ func (a *app) roleSetCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("role %s: %w", args[0], err)
 			}
-			a.printWarnings(result)
+			a.printRoleWarnings(result)
 			return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "role %s is set\n", result.Name) })
 		},
 	})
@@ -133,14 +133,14 @@ func (a *app) roleSetCommand() *cobra.Command {
 	return c
 }
 
-func (a *app) printWarnings(r client.Role) {
+func (a *app) printRoleWarnings(r client.Role) {
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(a.err, "warning: %s\n", warning)
 	}
 }
 
-// readRole reads rules, and refuses members that no role has.
-func readRole(text []byte) (client.Role, error) {
+// parseRole decodes a role from JSON, and rejects unknown fields.
+func parseRole(text []byte) (client.Role, error) {
 	var r client.Role
 	d := json.NewDecoder(strings.NewReader(string(text)))
 	d.DisallowUnknownFields()
@@ -170,7 +170,7 @@ func (a *app) roleGetCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("role %s: %w", args[0], err)
 			}
-			a.printWarnings(r)
+			a.printRoleWarnings(r)
 			return a.printJSON(text)
 		},
 	})
@@ -243,13 +243,14 @@ func (a *app) keyRolesCommand() *cobra.Command {
 	return a.rolesCommand("key", "KEYID", "an API key", "deploy", roleCalls{(*client.Client).KeyRoles, (*client.Client).FreeKey, (*client.Client).SetKeyRoles, (*client.Client).SetKeyAttributes})
 }
 
-func (a *app) rolesCommand(parent, argument, who, example string, calls roleCalls) *cobra.Command {
+// rolesCommand builds `user roles` or `key roles`. The strings fill in its usage and help texts.
+func (a *app) rolesCommand(parent, argument, holder, example string, calls roleCalls) *cobra.Command {
 	var none, unlimited bool
 	var attributes attributeFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "roles " + argument + " [ROLE...]",
-		Short: "Show or set the roles of " + who + " in the fabric",
-		Long: "Show the roles of " + who + " in the fabric, or set exactly those that are named. Once any role is assigned, only roles grant rights, in\n" +
+		Short: "Show or set the roles of " + holder + " in the fabric",
+		Long: "Show the roles of " + holder + " in the fabric, or set exactly those that are named. Once any role is assigned, only roles grant rights, in\n" +
 			"all fabrics; --unlimited takes all roles away and gives all rights back. --attribute sets a value for the conditions of roles:\n" +
 			"with region=eu, @region is 'eu'. It sets a text, which no number equals or exceeds; --attribute-json sets other values.",
 		Example: fmt.Sprintf("  selvedge %[1]s roles %[2]s read\n  selvedge %[1]s roles %[2]s read --attribute region=eu\n  selvedge %[1]s roles %[2]s\n  selvedge %[1]s roles %[2]s --unlimited", parent, example),
@@ -258,7 +259,7 @@ func (a *app) rolesCommand(parent, argument, who, example string, calls roleCall
 			if none && unlimited || (none || unlimited) && len(args) > 1 {
 				return usagef("want either roles, --none or --unlimited")
 			}
-			values, err := attributes.read()
+			values, err := attributes.parse()
 			if err != nil {
 				return err
 			}
@@ -316,7 +317,7 @@ func (a *app) ticketCommand() *cobra.Command {
 				return usagef("--role is empty: name a role")
 			}
 			var err error
-			if r.Attributes, err = attributes.read(); err != nil {
+			if r.Attributes, err = attributes.parse(); err != nil {
 				return err
 			}
 			c, err := a.connect(true)

@@ -10,7 +10,7 @@ func TestRepeatedRowsAreCombined(t *testing.T) {
 	t.Parallel()
 	flags := roleFlags{rows: []string{"orders=d.a OR d.b", "notes=d.public", "orders=d.c", "orders=d.e"}}
 	want := map[string]string{"orders": "(d.a OR d.b) AND (d.c) AND (d.e)", "notes": "d.public"}
-	if r, err := flags.role(); err != nil || !maps.Equal(r.Rows, want) {
+	if r, err := flags.buildRole(); err != nil || !maps.Equal(r.Rows, want) {
 		t.Errorf("got %v, %v; want %v", r.Rows, err, want)
 	}
 }
@@ -18,11 +18,11 @@ func TestRepeatedRowsAreCombined(t *testing.T) {
 func TestRepeatedMembershipMustAgree(t *testing.T) {
 	t.Parallel()
 	flags := roleFlags{memberships: []string{"teams=members.team:user", "teams=members.team:user"}}
-	if _, err := flags.role(); err != nil {
+	if _, err := flags.buildRole(); err != nil {
 		t.Errorf("the same definition twice: %v", err)
 	}
 	flags.memberships[1] = "teams=members.team:owner"
-	if _, err := flags.role(); err == nil || !strings.Contains(err.Error(), "already defined") {
+	if _, err := flags.buildRole(); err == nil || !strings.Contains(err.Error(), "already defined") {
 		t.Errorf("two definitions give %v, want a refusal", err)
 	}
 }

@@ -33,11 +33,11 @@ func (a *app) sealCommand() *cobra.Command {
 			if len(args) > 1 {
 				field = args[1]
 			}
-			ask := c.Seal
+			call := c.Seal
 			if show {
-				ask = c.Sealing
+				call = c.Sealing
 			}
-			state, err := ask(cmd.Context(), collection, key, field, wait)
+			state, err := call(cmd.Context(), collection, key, field, wait)
 			if err != nil {
 				return fmt.Errorf("seal %s: %w", args[0], err)
 			}

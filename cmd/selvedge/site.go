@@ -22,10 +22,11 @@ import (
 type hostingCommands struct {
 	app     *app
 	confirm confirmation
-	limits  client.SubjectLimits // of the flags
+	limits  client.SubjectLimits // the values given as flags
 }
 
-func (h *hostingCommands) connected(c *cobra.Command, run func(*cobra.Command, client.Application) error) *cobra.Command {
+// withAction makes c connect to the server and then call run.
+func (h *hostingCommands) withAction(c *cobra.Command, run func(*cobra.Command, client.Application) error) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		connection, err := h.app.connect(true)
 		if err != nil {
@@ -37,7 +38,7 @@ func (h *hostingCommands) connected(c *cobra.Command, run func(*cobra.Command, c
 }
 
 func (h *hostingCommands) siteCommand() *cobra.Command {
-	deploy := h.connected(&cobra.Command{
+	deploy := h.withAction(&cobra.Command{
 		Use:   "deploy DIR",
 		Short: "Replace all static files with those of a folder",
 		Long: "Replace all static files with those of a folder. Every location serves them without credentials.\n" +
@@ -45,8 +46,8 @@ func (h *hostingCommands) siteCommand() *cobra.Command {
 		Example: "  selvedge site deploy dist",
 		Args:    cobra.ExactArgs(1),
 	}, h.deploy)
-	list := h.connected(&cobra.Command{Use: "list", Short: "List the static files", Example: "  selvedge site list", Args: cobra.NoArgs}, h.list)
-	remove := h.connected(&cobra.Command{Use: "remove", Short: "Remove all static files", Example: "  selvedge site remove", Args: cobra.NoArgs}, h.remove)
+	list := h.withAction(&cobra.Command{Use: "list", Short: "List the static files", Example: "  selvedge site list", Args: cobra.NoArgs}, h.list)
+	remove := h.withAction(&cobra.Command{Use: "remove", Short: "Remove all static files", Example: "  selvedge site remove", Args: cobra.NoArgs}, h.remove)
 	return holding("site", "Manage the static files of a fabric", "  selvedge site list", deploy, list, h.confirm.flag(remove))
 }
 
@@ -151,7 +152,7 @@ func subjectLimitFlags(l *client.SubjectLimits) []subjectLimitFlag {
 }
 
 func (h *hostingCommands) limitsCommand() *cobra.Command {
-	c := h.connected(&cobra.Command{
+	c := h.withAction(&cobra.Command{
 		Use:     "subject-limits",
 		Short:   "Show or change what each end user may use",
 		Long:    "Show or change what each subject of a ticket or token may use at each location. 0 is no limit. A limit without a flag stays.",

@@ -133,8 +133,8 @@ func (a *app) streamKeepCommand() *cobra.Command {
 	})
 	c.Flags().BoolVar(&compact, "compact", false, "keep the last message of each key")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		changes := cmd.Flags().Changed("compact")
-		if len(args) == 1 && !changes {
+		compactGiven := cmd.Flags().Changed("compact")
+		if len(args) == 1 && !compactGiven {
 			return usagef("nothing to change: want a retention as 30d, or --compact")
 		}
 		c, err := a.connect(true)
@@ -145,7 +145,7 @@ func (a *app) streamKeepCommand() *cobra.Command {
 		if len(args) == 2 {
 			err = s.Keep(cmd.Context(), args[1])
 		}
-		if err == nil && changes {
+		if err == nil && compactGiven {
 			err = s.Compact(cmd.Context(), compact)
 		}
 		if err != nil {
@@ -155,7 +155,7 @@ func (a *app) streamKeepCommand() *cobra.Command {
 		if len(args) == 2 {
 			result["retention"], message = args[1], message+" keeps messages for "+args[1]
 		}
-		if changes {
+		if compactGiven {
 			result["compact"], message = compact, message+map[bool]string{true: " keeps the last message of each key", false: " does not keep the last message of each key"}[compact]
 		}
 		return a.done(result, "%s", message)
@@ -228,7 +228,7 @@ func (a *app) streamPublishCommand() *cobra.Command {
 			if len(args) > 1 {
 				err = publish(cmd.Context(), args[1:])
 			} else {
-				err = eachLineBatch(cmd.Context(), cmd.InOrStdin(), publish)
+				err = forEachLineBatch(cmd.Context(), cmd.InOrStdin(), publish)
 			}
 			if errors.Is(err, errInterrupted) {
 				return fmt.Errorf("stream %s, after %d messages: %w", s.Name, n, err)
@@ -272,8 +272,8 @@ func (a *app) streamReadCommand() *cobra.Command {
 	return c
 }
 
-func positionUsage(what string) string {
-	return "where to " + what + ": earliest, latest, latest-10 for the last ten messages, a time, or the id of a message"
+func positionUsage(verb string) string {
+	return "where to " + verb + ": earliest, latest, latest-10 for the last ten messages, a time, or the id of a message"
 }
 
 func (a *app) streamSubscribeCommand() *cobra.Command {
@@ -384,7 +384,7 @@ func (a *app) readStream(ctx context.Context, s client.Stream, after string, lim
 			return err
 		}
 		for i := range list {
-			if err := a.showMessage(&list[i]); err != nil {
+			if err := a.printMessage(&list[i]); err != nil {
 				return err
 			}
 		}
@@ -393,7 +393,7 @@ func (a *app) readStream(ctx context.Context, s client.Stream, after string, lim
 	return nil
 }
 
-func (a *app) showMessage(m *client.StreamMessage) error {
+func (a *app) printMessage(m *client.StreamMessage) error {
 	if a.flags.output == outputTable {
 		content := string(m.Value)
 		if m.Value == nil {

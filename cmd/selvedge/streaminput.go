@@ -14,25 +14,25 @@ import (
 )
 
 const (
-	linesPerTransaction = 1000                   // the most input lines that are published together
-	batchLinger         = 200 * time.Millisecond // how long the first line of a batch waits for more
-	signalDelay         = 100 * time.Millisecond // how long an unterminated last line waits for an interrupt
-	interruptGrace      = 5 * time.Second        // how long publishing may continue after an interrupt
+	maxBatchLines  = 1000                   // lines that are published in one transaction
+	batchLinger    = 200 * time.Millisecond // how long the first line of a batch waits for more
+	signalDelay    = 100 * time.Millisecond // how long an unterminated last line waits for an interrupt
+	interruptGrace = 5 * time.Second        // how long publishing may continue after an interrupt
 )
 
-// eachLineBatch passes the non-empty lines of an input to handle, in batches. When ctx ends, it handles the complete lines
+// forEachLineBatch passes the non-empty lines of an input to handle, in batches. When ctx ends, it handles the complete lines
 // that it has read and returns errInterrupted.
-func eachLineBatch(ctx context.Context, from io.Reader, handle func(context.Context, []string) error) error {
+func forEachLineBatch(ctx context.Context, from io.Reader, handle func(context.Context, []string) error) error {
 	graceCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, cancel) })()
-	b := &lineBatcher{from: from, interrupt: ctx.Done(), handle: func(lines []string) error { return handle(graceCtx, lines) }}
+	b := &lineBatcher{input: from, interrupt: ctx.Done(), handle: func(lines []string) error { return handle(graceCtx, lines) }}
 	err := b.scan()
 	if err != nil && !errors.Is(err, errInterrupted) {
 		return err
 	}
-	if failed := b.flush(); failed != nil {
-		return failed
+	if flushErr := b.flush(); flushErr != nil {
+		return flushErr
 	}
 	if ctx.Err() != nil {
 		return errInterrupted
@@ -42,16 +42,16 @@ func eachLineBatch(ctx context.Context, from io.Reader, handle func(context.Cont
 
 // lineBatcher collects lines, and passes them to handle when the batch is full or batchLinger has passed.
 type lineBatcher struct {
-	from      io.Reader
-	interrupt <-chan struct{}
-	handle    func([]string) error
-	batch     []string
-	due       <-chan time.Time // nil while the batch is empty
+	input      io.Reader
+	interrupt  <-chan struct{}
+	handle     func([]string) error
+	batch      []string
+	flushTimer <-chan time.Time // nil while the batch is empty
 }
 
 func (b *lineBatcher) flush() error {
 	batch := b.batch
-	b.batch, b.due = nil, nil
+	b.batch, b.flushTimer = nil, nil
 	return b.handle(batch)
 }
 
@@ -85,10 +85,10 @@ func (b *lineBatcher) scan() error {
 		if len(lines.Bytes()) == 0 {
 			continue
 		}
-		if b.due == nil {
-			b.due = time.After(batchLinger)
+		if b.flushTimer == nil {
+			b.flushTimer = time.After(batchLinger)
 		}
-		if b.batch = append(b.batch, lines.Text()); len(b.batch) == linesPerTransaction {
+		if b.batch = append(b.batch, lines.Text()); len(b.batch) == maxBatchLines {
 			if err := b.flush(); err != nil {
 				return err
 			}
@@ -112,7 +112,7 @@ func (b *lineBatcher) Read(p []byte) (int, error) {
 	}
 	data, done := make([]byte, len(p)), make(chan error, 1)
 	go func() {
-		n, err := b.from.Read(data)
+		n, err := b.input.Read(data)
 		if data = data[:n]; err != nil && !errors.Is(err, io.EOF) {
 			err = fmt.Errorf("standard input: %w", err)
 		}
@@ -126,7 +126,7 @@ func (b *lineBatcher) Read(p []byte) (int, error) {
 			if len(done) == 0 { // a finished read is delivered first
 				return 0, errInterrupted
 			}
-		case <-b.due:
+		case <-b.flushTimer:
 			if err := b.flush(); err != nil {
 				return 0, err
 			}

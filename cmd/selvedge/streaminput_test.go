@@ -70,7 +70,7 @@ func TestInterruptJustAfterTheEndOfInput(t *testing.T) {
 		for delay, want := range map[time.Duration]string{time.Millisecond: "whole", time.Hour: "whole part"} {
 			ctx, cancel := context.WithTimeout(t.Context(), delay)
 			var got []string
-			err := eachLineBatch(ctx, strings.NewReader("whole\npart"), func(_ context.Context, lines []string) error {
+			err := forEachLineBatch(ctx, strings.NewReader("whole\npart"), func(_ context.Context, lines []string) error {
 				got = append(got, lines...)
 				return nil
 			})

@@ -17,33 +17,34 @@ import (
 
 // subjectCommands are the commands about data subjects, with their flags. A data subject is a person, such as eu:ana, with the rows filed under them.
 type subjectCommands struct {
-	app       *app
-	subjects  client.Subjects
-	to        string // the target region of a move
-	now, wait bool
-	confirm   confirmation
-	reported  string // the last line of progress
+	app          *app
+	subjects     client.Subjects
+	to           string // the target region of a move
+	now, wait    bool
+	confirm      confirmation
+	lastProgress string // the line that printProgress printed last
 }
 
 func (s *subjectCommands) commands() []*cobra.Command {
-	move := s.with(s.move, &cobra.Command{Use: "move SUBJECT", Short: "Move a data subject to another region", Args: cobra.ExactArgs(1),
+	move := s.withAction(s.move, &cobra.Command{Use: "move SUBJECT", Short: "Move a data subject to another region", Args: cobra.ExactArgs(1),
 		Long: "Move all documents of a data subject to another region, and print its new name. The move continues if the command is\n" +
 			"interrupted; repeat the command to wait for it.",
 		Example: "  selvedge move eu:ana --to us"})
 	move.Flags().StringVar(&s.to, "to", "", "the target region")
-	erase := s.with(s.erase, &cobra.Command{Use: "erase SUBJECT", Short: "Erase a data subject and print the receipt", Args: cobra.ExactArgs(1),
+	erase := s.withAction(s.erase, &cobra.Command{Use: "erase SUBJECT", Short: "Erase a data subject and print the receipt", Args: cobra.ExactArgs(1),
 		Long: "Remove the documents, messages and points of a data subject, and close its name for good. The members purge their files\n" +
 			"when the history has passed. Repeat the command until the receipt is complete, or use --wait.",
 		Example: "  selvedge erase eu:ana\n  selvedge erase eu:ana --now --wait"})
 	erase.Flags().BoolVar(&s.now, "now", false, "cut the history of the regions instead of waiting until it has passed")
 	erase.Flags().BoolVar(&s.wait, "wait", false, "wait until the receipt is complete")
-	list := s.with(s.erasures, &cobra.Command{Use: "erasures [REGION...]", Short: "Export the list of erased and moved data subjects", Args: cobra.ArbitraryArgs,
+	list := s.withAction(s.printErasures, &cobra.Command{Use: "erasures [REGION...]", Short: "Export the list of erased and moved data subjects", Args: cobra.ArbitraryArgs,
 		Long:    "Print the hashes of the closed names of some or all regions, as one line of JSON for each region. A restore applies this list.",
 		Example: "  selvedge erasures --fabric shop > erasures.jsonl"})
 	return []*cobra.Command{move, s.confirm.flag(erase), list}
 }
 
-func (s *subjectCommands) with(run func(context.Context, []string) error, c *cobra.Command) *cobra.Command {
+// withAction makes c connect to the server and then call run.
+func (s *subjectCommands) withAction(run func(context.Context, []string) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		connected, err := s.app.connect(true)
 		if err != nil {
@@ -62,15 +63,15 @@ func checkSubjectName(name string) error {
 	return nil
 }
 
-func (s *subjectCommands) report(line string) {
-	if line != s.reported {
+func (s *subjectCommands) printProgress(line string) {
+	if line != s.lastProgress {
 		fmt.Fprintln(s.app.err, plain([]string{line})[0])
 	}
-	s.reported = line
+	s.lastProgress = line
 }
 
 func (s *subjectCommands) reportMove(p client.MoveProgress) {
-	s.report("moving: " + cmp.Or(p.Problem, "waiting for region "+s.to))
+	s.printProgress("moving: " + cmp.Or(p.Problem, "waiting for region "+s.to))
 }
 
 func (s *subjectCommands) move(ctx context.Context, args []string) error {
@@ -91,8 +92,8 @@ func (s *subjectCommands) move(ctx context.Context, args []string) error {
 const historyHint = "Members purge their files when the history has passed (24 hours by default); --now cuts it."
 
 func (s *subjectCommands) reportReceipt(r client.ErasureReceipt) {
-	if s.reported == "" && !s.now {
-		s.report(historyHint)
+	if s.lastProgress == "" && !s.now {
+		s.printProgress(historyHint)
 	}
 	var parts []string
 	for _, p := range r.Regions {
@@ -102,7 +103,7 @@ func (s *subjectCommands) reportReceipt(r client.ErasureReceipt) {
 		}
 		parts = append(parts, text)
 	}
-	s.report(strings.Join(parts, "; "))
+	s.printProgress(strings.Join(parts, "; "))
 }
 
 func (s *subjectCommands) erase(ctx context.Context, args []string) error {
@@ -121,7 +122,7 @@ func (s *subjectCommands) erase(ctx context.Context, args []string) error {
 		return fmt.Errorf("erasing %s: %w", args[0], err)
 	}
 	if parts := receipt.Regions; len(parts) == 1 && parts[0].Documents == 0 && parts[0].Problem == "" {
-		s.report("warning: " + args[0] + " had no documents; unless it had only messages or points, check the spelling")
+		s.printProgress("warning: " + args[0] + " had no documents; unless it had only messages or points, check the spelling")
 	}
 	return s.app.print(receipt, func(w io.Writer) { s.printReceipt(w, receipt) })
 }
@@ -157,8 +158,9 @@ func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 	}
 }
 
-// erasures prints nothing unless all regions answer, so that a restore cannot get half a list.
-func (s *subjectCommands) erasures(ctx context.Context, names []string) error {
+// printErasures prints the erasure lists of the named regions, by default all. If one fails it prints nothing, so that a
+// restore cannot get a partial list.
+func (s *subjectCommands) printErasures(ctx context.Context, names []string) error {
 	if len(names) == 0 {
 		regions, err := s.subjects.Client.Regions().List(ctx)
 		if err != nil {

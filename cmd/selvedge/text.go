@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
-// standardInput is what messages call the input "-".
+// standardInput is the name of the input "-" in error messages.
 const standardInput = "the standard input"
 
 // readText returns a file of at most limit bytes as UTF-8; "-" is the standard input. It accepts only UTF-8 and UTF-16,

@@ -29,7 +29,7 @@ func (a *app) tryFunction(ctx context.Context, c *client.Client, f client.Deploy
 		}
 		if t.Error == "" {
 			for _, item := range t.Writes {
-				fmt.Fprintf(w, "would %s %s\n", item.Method, bytes.Join(rawTexts(item.Arguments), []byte(" ")))
+				fmt.Fprintf(w, "would %s %s\n", item.Method, bytes.Join(toByteSlices(item.Arguments), []byte(" ")))
 			}
 			result, _ := json.Marshal(t.Result) // it was JSON
 			fmt.Fprintf(w, "result %s\n", result)
@@ -41,7 +41,7 @@ func (a *app) tryFunction(ctx context.Context, c *client.Client, f client.Deploy
 	return err
 }
 
-func rawTexts(list []json.RawMessage) [][]byte {
+func toByteSlices(list []json.RawMessage) [][]byte {
 	out := make([][]byte, len(list))
 	for i, item := range list {
 		out[i] = item

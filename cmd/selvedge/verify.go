@@ -28,7 +28,7 @@ func (a *app) verifyCommand() *cobra.Command {
 			return nil, cobra.ShellCompDirectiveFilterDirs
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkSource(cmd, args[0], "list"); err != nil {
+			if err := checkBackupSource(cmd, args[0], "list"); err != nil {
 				return err
 			}
 			if s3.IsURL(args[0]) {
@@ -50,7 +50,7 @@ func (a *app) verifyCommand() *cobra.Command {
 		},
 	}
 	keyFileFlag(c, &encryption)
-	bucket.add(c)
+	bucket.bind(c)
 	c.Flags().BoolVar(&listOnly, "list", false, "only list the times that a backup in an object store covers")
 	return c
 }

@@ -17,8 +17,8 @@ import (
 // toolchain recorded no commit. The version number is in package node.
 var version string
 
-// versionAnswer is the output of the version command.
-type versionAnswer struct {
+// versionInfo is the output of the version command.
+type versionInfo struct {
 	Version  string          `json:"version"`
 	Commit   string          `json:"commit,omitempty"`
 	Go       string          `json:"go"`
@@ -58,14 +58,14 @@ func (a *app) versionCommand() *cobra.Command {
 	return c
 }
 
-func ownVersion() versionAnswer {
+func ownVersion() versionInfo {
 	info, _ := debug.ReadBuildInfo()
-	return versionAnswer{Version: node.Version, Commit: commitOf(info, version), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	return versionInfo{Version: node.Version, Commit: commitOf(info, version), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 }
 
 // commitOf identifies the sources of a build: by the revision that go build records in a git checkout, else by the linker's
 // value, else by the module version that go install MODULE@VERSION records. It is empty if none is known.
-func commitOf(info *debug.BuildInfo, linked string) string {
+func commitOf(info *debug.BuildInfo, linkerVersion string) string {
 	if info == nil {
 		info = &debug.BuildInfo{}
 	}
@@ -80,8 +80,8 @@ func commitOf(info *debug.BuildInfo, linked string) string {
 		}
 		return commit
 	}
-	if linked != "" && linked != "unknown" {
-		return linked
+	if linkerVersion != "" && linkerVersion != "unknown" {
+		return linkerVersion
 	}
 	if module := info.Main.Version; module != "(devel)" {
 		// A commit without a tag has a pseudo-version, which ends with the time and the first 12 digits of the commit.
@@ -93,7 +93,7 @@ func commitOf(info *debug.BuildInfo, linked string) string {
 	return ""
 }
 
-func (v *versionAnswer) line() string {
+func (v *versionInfo) line() string {
 	commit := ""
 	if v.Commit != "" {
 		commit = " (" + v.Commit + ")"

@@ -40,26 +40,26 @@ type Config struct {
 	Transact   Transact
 	// Wait releases the tenant's CPU slot while it runs a blocking function.
 	Wait func(context.Context, func())
-	// RecordFetch is set for a trial. It gets the arguments of each fetch, which then fails. Timers of a trial fire without delay.
+	// RecordFetch is set only in a dry run (trial). It receives the arguments of each fetch, which then fails. In a dry run, timers fire without delay.
 	RecordFetch func(arguments []byte) error
 }
 
 // Call is a running action. Its methods belong to one goroutine.
 type Call struct {
-	config   Config
-	registry *Registry
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	ended    chan struct{}
-	bytes    int          // reserved memory; the mutex of the registry guards it
-	instance int          // the part of bytes that the JavaScript instance takes
-	open     *transaction // nil between transactions
+	config        Config
+	registry      *Registry
+	ctx           context.Context
+	cancel        context.CancelCauseFunc
+	done          chan struct{}
+	reservedBytes int          // guarded by registry.mu
+	instanceBytes int          // the JavaScript instance's share of reservedBytes
+	tx            *transaction // nil between transactions
 
-	fetched     int // requests so far, for MaxFetches
-	pending     map[int]pendingFetch
-	connections chan struct{} // has an element for each request in flight
-	outcomes    chan outcome
-	senders     sync.WaitGroup
+	fetchCount      int // requests so far, for MaxFetches
+	pending         map[int]pendingFetch
+	connectionSlots chan struct{} // a semaphore for the requests in flight
+	fetchResults    chan fetchResult
+	senders         sync.WaitGroup
 }
 
 // Context ends when the code of the action must stop.
@@ -68,14 +68,14 @@ func (c *Call) Context() context.Context { return c.ctx }
 // Close rolls back an open transaction, cancels pending requests, and frees the call's place in its registry.
 func (c *Call) Close() {
 	c.cancel(nil)
-	c.abandon()
+	c.rollback()
 	c.senders.Wait()
 	c.registry.remove(c)
 }
 
 // Finish rolls back any open transaction. It returns err, the error of the JavaScript code, or the reason if the action was stopped.
 func (c *Call) Finish(err error) error {
-	c.abandon()
+	c.rollback()
 	cause := context.Cause(c.ctx)
 	switch {
 	case errors.Is(cause, errMemory):
@@ -90,7 +90,7 @@ func (c *Call) Finish(err error) error {
 	return errcode.Fail(errcode.DeadlineExceeded, "the action was stopped%s: its deadline has passed, or the location has cancelled it", waited)
 }
 
-// Ask answers a host call, as quickjs.Host does.
+// Ask handles a host call, a request from the JavaScript code to Go; see quickjs.Host.
 func (c *Call) Ask(method string, arguments []byte) []byte {
 	answer, err := c.dispatch(method, arguments)
 	if err != nil {
@@ -100,8 +100,8 @@ func (c *Call) Ask(method string, arguments []byte) []byte {
 	return answer
 }
 
-// parameters is the union of the arguments of the host calls that dispatch decodes.
-type parameters struct {
+// hostCallArgs is the union of the arguments of the host calls that dispatch decodes.
+type hostCallArgs struct {
 	requests.Fetch
 	ID           int
 	Bytes        int
@@ -117,33 +117,33 @@ func (c *Call) dispatch(method string, arguments []byte) ([]byte, error) {
 		return c.endTransaction(method == quickjs.AskCommit)
 	case quickjs.AskMemory, quickjs.AskAbort, quickjs.AskFetch, quickjs.AskWait:
 	default:
-		return c.askDatabase(method, arguments)
+		return c.callDatabase(method, arguments)
 	}
-	var list [1]parameters
+	var list [1]hostCallArgs
 	if json.Unmarshal(arguments, &list) != nil {
 		return nil, errcode.Fail(errcode.BadParameter, "the arguments of %s are malformed", method)
 	}
 	switch p := &list[0]; {
 	case method == quickjs.AskMemory:
-		growth := max(p.Bytes-c.instance, 0)
-		c.instance += growth
+		growth := max(p.Bytes-c.instanceBytes, 0)
+		c.instanceBytes += growth
 		return nil, c.reserve(growth)
 	case method == quickjs.AskAbort:
-		c.forget(p.ID)
+		c.cancelFetch(p.ID)
 		return nil, nil
-	case c.open != nil:
+	case c.tx != nil:
 		return nil, errcode.Fail(errcode.BadParameter, "an action cannot send or wait inside a transaction")
 	case method == quickjs.AskWait:
 		return c.wait(p.Milliseconds)
 	default:
 		if err := c.fetch(p.ID, p.Fetch, len(arguments)); err != nil {
-			return json.Marshal(outcome{Error: err.Error()})
+			return json.Marshal(fetchResult{Error: err.Error()})
 		}
 		return nil, nil
 	}
 }
 
-// wait returns the next outcome of a fetch, or nothing when the time is over.
+// wait returns the result of the next fetch to finish, or nil after the timeout.
 func (c *Call) wait(milliseconds *int32) ([]byte, error) {
 	if c.config.RecordFetch != nil {
 		return nil, nil
@@ -154,10 +154,10 @@ func (c *Call) wait(milliseconds *int32) ([]byte, error) {
 		defer timer.Stop()
 		due = timer.C()
 	}
-	var next *outcome
+	var next *fetchResult
 	c.config.Wait(c.ctx, func() {
 		select {
-		case o := <-c.outcomes:
+		case o := <-c.fetchResults:
 			next = &o
 		case <-due:
 		case <-c.ctx.Done():
@@ -166,11 +166,11 @@ func (c *Call) wait(milliseconds *int32) ([]byte, error) {
 	if next == nil || c.ctx.Err() != nil {
 		return nil, c.ctx.Err()
 	}
-	c.forget(next.ID)
+	c.cancelFetch(next.ID)
 	return json.Marshal(next)
 }
 
-// reserve counts memory, and stops the action if there is none left.
+// reserve charges memory to the call. If that exceeds a limit, it stops the action.
 func (c *Call) reserve(bytes int) error {
 	if !c.registry.reserve(c, bytes) {
 		c.cancel(errMemory)

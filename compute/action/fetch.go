@@ -29,8 +29,8 @@ type pendingFetch struct {
 	cancel context.CancelFunc
 }
 
-// outcome is how a fetch has ended.
-type outcome struct {
+// fetchResult is the response or the error of a fetch, as the JavaScript code receives it.
+type fetchResult struct {
 	ID       int       `json:"id"`
 	Response *response `json:"response,omitempty"`
 	Error    string    `json:"error,omitempty"`
@@ -50,35 +50,35 @@ func (c *Call) fetch(id int, f requests.Fetch, size int) error {
 	if err := f.Check(c.config.Hosts); err != nil {
 		return err
 	}
-	if c.fetched++; c.fetched > MaxFetches {
+	if c.fetchCount++; c.fetchCount > MaxFetches {
 		return fmt.Errorf("an action sends at most %d requests: publish a message for the rest of the work", MaxFetches)
 	}
 	if record := c.config.RecordFetch; record != nil {
 		return cmp.Or(record(trialArguments(&f)), errors.New("a trial sends no request: deploy the action and call it"))
 	}
-	held := &reservation{call: c}
-	if err := held.grow(size + fetchOverhead); err != nil {
+	memory := &reservation{call: c}
+	if err := memory.grow(size + fetchOverhead); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.pending[id] = pendingFetch{f.Host(), cancel}
 	c.senders.Go(func() {
-		defer held.free()
+		defer memory.free()
 		select {
-		case c.connections <- struct{}{}:
-			defer func() { <-c.connections }()
+		case c.connectionSlots <- struct{}{}:
+			defer func() { <-c.connectionSlots }()
 		case <-ctx.Done():
 			return
 		}
 		select {
-		case c.outcomes <- c.exchange(ctx, id, &f, held):
+		case c.fetchResults <- c.roundTrip(ctx, id, &f, memory):
 		case <-ctx.Done():
 		}
 	})
 	return nil
 }
 
-// trialArguments returns a request as the arguments of fetch. It escapes no HTML, which would hide secrets from their redactor.
+// trialArguments encodes a request as the arguments of fetch, for a dry run. It does not escape HTML, because secrets would then escape redaction.
 func trialArguments(f *requests.Fetch) []byte {
 	headers := map[string]string{}
 	for _, h := range f.Headers {
@@ -91,24 +91,24 @@ func trialArguments(f *requests.Fetch) []byte {
 	return []byte(strings.TrimSpace(text.String()))
 }
 
-// forget cancels a request, unless it has ended.
-func (c *Call) forget(id int) {
+// cancelFetch removes a request from c.pending, and cancels it if it is still running.
+func (c *Call) cancelFetch(id int) {
 	if p, found := c.pending[id]; found {
 		p.cancel()
 		delete(c.pending, id)
 	}
 }
 
-// exchange sends a request and reads the whole response.
-func (c *Call) exchange(ctx context.Context, id int, f *requests.Fetch, held *reservation) outcome {
+// roundTrip sends a request and reads the whole response.
+func (c *Call) roundTrip(ctx context.Context, id int, f *requests.Fetch, memory *reservation) fetchResult {
 	ctx, cancel := context.WithTimeoutCause(ctx, FetchTimeout, fmt.Errorf("no complete answer within %s", FetchTimeout))
 	defer cancel()
 	host := f.Host()
-	got, redirected, err := c.config.Sender.Fetch(ctx, f, c.config.Hosts)
+	resp, redirected, err := c.config.Sender.Fetch(ctx, f, c.config.Hosts)
 	var body []byte
 	if err == nil {
-		body, err = io.ReadAll(io.TeeReader(io.LimitReader(got.Body, MaxResponseBytes+1), held))
-		_ = got.Body.Close() // reading has reported any error
+		body, err = io.ReadAll(io.TeeReader(io.LimitReader(resp.Body, MaxResponseBytes+1), memory))
+		_ = resp.Body.Close() // reading has reported any error
 	}
 	if len(body) > MaxResponseBytes {
 		err = fmt.Errorf("the answer has more than %d bytes: ask for less", MaxResponseBytes)
@@ -117,19 +117,19 @@ func (c *Call) exchange(ctx context.Context, id int, f *requests.Fetch, held *re
 		if redirected {
 			host += " has redirected"
 		}
-		return outcome{ID: id, Error: fmt.Sprint(host, ": ", cmp.Or(context.Cause(ctx), err))}
+		return fetchResult{ID: id, Error: fmt.Sprint(host, ": ", cmp.Or(context.Cause(ctx), err))}
 	}
-	_, reason, _ := strings.Cut(got.Status, " ")
-	r := &response{Status: got.StatusCode, StatusText: byteString(reason), Body: body, URL: f.URL, Redirected: redirected}
-	for name, values := range got.Header {
+	_, reason, _ := strings.Cut(resp.Status, " ")
+	r := &response{Status: resp.StatusCode, StatusText: byteString(reason), Body: body, URL: f.URL, Redirected: redirected}
+	for name, values := range resp.Header {
 		for _, text := range values {
 			r.Headers = append(r.Headers, [2]string{name, byteString(text)})
 		}
 	}
-	return outcome{ID: id, Response: r}
+	return fetchResult{ID: id, Response: r}
 }
 
-// byteString returns one character for each byte, as Headers holds them.
+// byteString maps each byte to one code point, as the Fetch API represents headers.
 func byteString(text string) string {
 	characters := make([]rune, len(text))
 	for i := range characters {
@@ -138,7 +138,7 @@ func byteString(text string) string {
 	return string(characters)
 }
 
-// reservation is the memory of one request.
+// reservation tracks the memory that one request has charged to its call.
 type reservation struct {
 	call  *Call
 	bytes int

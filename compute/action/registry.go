@@ -14,7 +14,7 @@ const (
 	MaxBytes = 512 << 20 // of their instances and of the bodies in transit
 )
 
-// tenantShares is how many tenants can be at their limits at once.
+// tenantShares is how many tenants can be at their limits at once: the machine's limits are that multiple of a tenant's.
 const tenantShares = 4
 
 var errMemory = fmt.Errorf("the running actions have used up their memory, which is at most %d MiB for a tenant: keep less data while waiting", MaxBytes>>20)
@@ -32,7 +32,7 @@ type usage struct{ calls, bytes int }
 // Begin admits a call, after any running call with the same id has ended. Beyond the limits it refuses the call instead of
 // queueing it, because the running actions may be waiting for this one. The caller must close the Call.
 func (r *Registry) Begin(ctx context.Context, config Config) (*Call, error) {
-	c := &Call{config: config, registry: r, ended: make(chan struct{}), pending: map[int]pendingFetch{}, connections: make(chan struct{}, MaxConnections), outcomes: make(chan outcome)}
+	c := &Call{config: config, registry: r, done: make(chan struct{}), pending: map[int]pendingFetch{}, connectionSlots: make(chan struct{}, MaxConnections), fetchResults: make(chan fetchResult)}
 	for {
 		earlier, err := r.add(c)
 		if err != nil {
@@ -44,7 +44,7 @@ func (r *Registry) Begin(ctx context.Context, config Config) (*Call, error) {
 		}
 		config.Wait(ctx, func() {
 			select {
-			case <-earlier.ended:
+			case <-earlier.done:
 			case <-ctx.Done():
 			}
 		})
@@ -54,6 +54,7 @@ func (r *Registry) Begin(ctx context.Context, config Config) (*Call, error) {
 	}
 }
 
+// add registers c. If a call with the same id is running, it returns that call instead.
 func (r *Registry) add(c *Call) (earlier *Call, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,7 +80,7 @@ func (r *Registry) reserve(c *Call, bytes int) bool {
 	if bytes > MaxBytes-used.bytes || int64(r.bytes)+int64(bytes) >= tenantShares*MaxBytes {
 		return false
 	}
-	c.bytes, r.bytes, r.tenants[c.config.Tenant] = c.bytes+bytes, r.bytes+bytes, usage{used.calls, used.bytes + bytes}
+	c.reservedBytes, r.bytes, r.tenants[c.config.Tenant] = c.reservedBytes+bytes, r.bytes+bytes, usage{used.calls, used.bytes + bytes}
 	return true
 }
 
@@ -87,10 +88,10 @@ func (r *Registry) remove(c *Call) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	used := r.tenants[c.config.Tenant]
-	r.bytes, r.tenants[c.config.Tenant] = r.bytes-c.bytes, usage{used.calls - 1, used.bytes - c.bytes}
+	r.bytes, r.tenants[c.config.Tenant] = r.bytes-c.reservedBytes, usage{used.calls - 1, used.bytes - c.reservedBytes}
 	if used.calls == 1 {
 		delete(r.tenants, c.config.Tenant)
 	}
 	delete(r.calls, c.config.ID)
-	close(c.ended)
+	close(c.done)
 }

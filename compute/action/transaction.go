@@ -15,8 +15,8 @@ type Tx struct {
 	Pending func(text string) bool                       // reports whether text contains a placeholder revision, which the commit replaces
 }
 
-// Transact runs do in a transaction, commits it unless do fails, and runs do again after a conflict. revise puts the committed
-// revisions into a text.
+// Transact runs do in a transaction, commits it unless do fails, and runs do again after a conflict. revise replaces the
+// placeholder revisions in a text with the committed ones.
 type Transact func(do func(Tx) error) (revise func([]byte) []byte, err error)
 
 // transaction runs Transact as a coroutine, because its body is a series of host calls and not a Go function.
@@ -25,18 +25,18 @@ type transaction struct {
 	stop func()
 
 	attempt     Tx
-	commit      bool   // how the attempt is to end
+	commit      bool   // whether the attempt commits or rolls back when next resumes it
 	placeholder string // stands for the commit timestamp in revisions; empty if no answer of this attempt contained it
 	revise      func([]byte) []byte
 	err         error
 }
 
-// askDatabase answers a host call in the open transaction, and begins one if necessary.
-func (c *Call) askDatabase(method string, arguments []byte) ([]byte, error) {
-	if c.open == nil {
-		c.open = begin(c.config.Transact)
+// callDatabase answers a host call in the open transaction, and begins one if necessary.
+func (c *Call) callDatabase(method string, arguments []byte) ([]byte, error) {
+	if c.tx == nil {
+		c.tx = beginTransaction(c.config.Transact)
 	}
-	t := c.open
+	t := c.tx
 	if t.err != nil { // the transaction could not begin
 		return nil, t.err
 	}
@@ -48,7 +48,7 @@ func (c *Call) askDatabase(method string, arguments []byte) ([]byte, error) {
 	return answer, nil
 }
 
-func begin(transact Transact) *transaction {
+func beginTransaction(transact Transact) *transaction {
 	t := &transaction{}
 	t.next, t.stop = iter.Pull(func(yield func(Tx) bool) {
 		t.revise, t.err = transact(func(attempt Tx) error {
@@ -64,7 +64,7 @@ func begin(transact Transact) *transaction {
 
 // endTransaction ends an attempt. The answer tells the action whether to run its callback again, and how revisions have changed.
 func (c *Call) endTransaction(commit bool) ([]byte, error) {
-	t := c.open
+	t := c.tx
 	if t == nil { // the callback has not used the database
 		return []byte("{}"), nil
 	}
@@ -73,7 +73,7 @@ func (c *Call) endTransaction(commit bool) ([]byte, error) {
 		t.attempt = attempt
 		return []byte(`{"again":true}`), nil
 	}
-	c.open = nil
+	c.tx = nil
 	switch {
 	case t.err != nil && (commit || errcode.From(t.err).Code != errcode.TransactionAborted):
 		return nil, t.err
@@ -83,10 +83,10 @@ func (c *Call) endTransaction(commit bool) ([]byte, error) {
 	return json.Marshal(map[string]string{"placeholder": t.placeholder, "stamp": string(t.revise([]byte(t.placeholder)))})
 }
 
-// abandon rolls back the transaction of code that was stopped.
-func (c *Call) abandon() {
-	if c.open != nil {
-		c.open.stop()
-		c.open = nil
+// rollback aborts the open transaction, if there is one, after the JavaScript code has ended.
+func (c *Call) rollback() {
+	if c.tx != nil {
+		c.tx.stop()
+		c.tx = nil
 	}
 }

@@ -1,4 +1,4 @@
-// Package binding declares what functions can use besides their event: the methods that a host answers.
+// Package binding declares the host API of user functions: the methods and properties that the server implements for them.
 //
 // A function is called with three arguments: its event, the object db, and a context with the other objects and the properties.
 //
@@ -28,7 +28,7 @@ type Method struct {
 	Params       []Parameter
 	Generic      string // type parameters in TypeScript
 	Returns      string // the result type in TypeScript
-	Reads        bool   // it changes nothing, unless it runs a query that writes
+	Reads        bool   // the method is read-only, unless it runs a query that writes
 	Doc          string
 	// Example is an expression and Result its value as JSON. A test runs them against the
 	// data on the reference page.
@@ -50,10 +50,10 @@ func (m *Method) Key() string {
 	return m.Object + "." + m.Name
 }
 
-// Call returns the method's name in JavaScript.
-func (m *Method) Call() string { return m.Object + "." + m.Name }
+// QualifiedName returns the method's name in JavaScript.
+func (m *Method) QualifiedName() string { return m.Object + "." + m.Name }
 
-// Objects lists the objects in the order of the reference.
+// Objects lists the objects in the order of the reference page.
 func Objects() []Object { return slices.Clone(objects) }
 
 // Methods lists all methods, grouped by object.
@@ -78,7 +78,7 @@ func (m *Method) Signature() string {
 			names[i] = "[" + p.Name + "]"
 		}
 	}
-	return m.Call() + "(" + strings.Join(names, ", ") + ")"
+	return m.QualifiedName() + "(" + strings.Join(names, ", ") + ")"
 }
 
 // Types returns the TypeScript declarations of the objects.

@@ -12,25 +12,25 @@ var objects = []Object{
 
 // Parameters that several methods have.
 var (
-	collection = text("collection")
-	key        = text("key")
+	collection = stringParam("collection")
+	key        = stringParam("key")
 	document   = Parameter{Name: "document", Kind: value.KindObject, Type: "object"}
 )
 
-func text(name string) Parameter {
+func stringParam(name string) Parameter {
 	return Parameter{Name: name, Kind: value.KindString, Type: "string"}
 }
 
-func options(name, typeName string) Parameter {
+func optionsParam(name, typeName string) Parameter {
 	return Parameter{Name: name, Kind: value.KindObject, Type: typeName, Optional: true}
 }
 
-func anything(name string) Parameter { return Parameter{Name: name, Type: "unknown"} }
+func anyParam(name string) Parameter { return Parameter{Name: name, Type: "unknown"} }
 
 var methods = []Method{
 	{Object: Database, Name: "get", Params: []Parameter{collection, key}, Generic: "<T = Record<string, any>>", Returns: "Document<T> | null", Reads: true,
 		Doc: "Gives a document, or null if there is none.", Example: "db.get('seats', '12a').by", Result: `"ada"`},
-	{Object: Database, Name: "query", Params: []Parameter{text("text"), options("parameters", "Record<string, unknown>")}, Generic: "<T = any>", Returns: "T[]", Reads: true,
+	{Object: Database, Name: "query", Params: []Parameter{stringParam("text"), optionsParam("parameters", "Record<string, unknown>")}, Generic: "<T = any>", Returns: "T[]", Reads: true,
 		Doc: "Runs a query in C8QL and gives its rows. The query may write.", Example: "db.query('FOR s IN seats FILTER s.by == @by RETURN s._key', {by: 'ada'})", Result: `["12a"]`},
 	{Object: Database, Name: "insert", Params: []Parameter{collection, document}, Returns: "Written",
 		Doc: "Inserts a document. It fails if the key exists.", Example: "db.insert('seats', {_key: '12b', by: 'kim'})", Result: `{"_id": "seats/12b", "_key": "12b"}`},
@@ -42,33 +42,33 @@ var methods = []Method{
 		Doc: "Replaces a document.", Example: "[db.replace('seats', '12a', {paid: 30})._key, db.get('seats', '12a').by ?? 'nobody']", Result: `["12a", "nobody"]`},
 	{Object: Database, Name: "remove", Params: []Parameter{collection, key}, Returns: "Written",
 		Doc: "Removes a document. It fails if there is none.", Example: "[db.remove('seats', '12a')._key, db.get('seats', '12a')]", Result: `["12a", null]`},
-	{Object: Database, Name: "publish", Params: []Parameter{text("stream"), anything("value"),
-		options("options", "{ key?: string; properties?: Record<string, string>; eventTime?: number; due?: number }")}, Returns: "void",
+	{Object: Database, Name: "publish", Params: []Parameter{stringParam("stream"), anyParam("value"),
+		optionsParam("options", "{ key?: string; properties?: Record<string, string>; eventTime?: number; due?: number }")}, Returns: "void",
 		Doc: "Publishes a message. Times are in Unix milliseconds; no consumer receives the message before `due`.", Example: "db.publish('payments', {seat: '12a', sum: 30}, {key: 'ada'})", Result: `null`},
-	{Object: Database, Name: "request", Params: []Parameter{text("url"),
-		options("options", "{ method?: string; headers?: Record<string, string>; body?: unknown; reply?: string; sign?: string }")}, Returns: "void",
+	{Object: Database, Name: "request", Params: []Parameter{stringParam("url"),
+		optionsParam("options", "{ method?: string; headers?: Record<string, string>; body?: unknown; reply?: string; sign?: string }")}, Returns: "void",
 		Doc:     "Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer. The secret `sign` signs it as Standard Webhooks does.",
 		Example: "db.request('https://api.example.org/paid', {body: {seat: '12a'}})", Result: `null`},
 
 	{Object: "kv", Name: "get", Params: []Parameter{collection, key}, Generic: "<T = any>", Returns: "T | null", Reads: true,
 		Doc: "Gives the value of a key, or null if there is none.", Example: "kv.get('sessions', 'ada')", Result: `{"seat": "12a"}`},
-	{Object: "kv", Name: "set", Params: []Parameter{collection, key, anything("value"), options("options", "{ ttl?: number }")}, Returns: "void",
+	{Object: "kv", Name: "set", Params: []Parameter{collection, key, anyParam("value"), optionsParam("options", "{ ttl?: number }")}, Returns: "void",
 		Doc:     "Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire.",
 		Example: "[kv.set('sessions', 'kim', 7, {ttl: 3600}), kv.get('sessions', 'kim')]", Result: `[null, 7]`},
 	{Object: "kv", Name: "remove", Params: []Parameter{collection, key}, Returns: "boolean",
 		Doc: "Removes a key, and tells whether it was there.", Example: "[kv.remove('sessions', 'ada'), kv.remove('sessions', 'ada')]", Result: `[true, false]`},
 
-	{Object: "secrets", Name: "get", Params: []Parameter{text("name")}, Returns: "string", Reads: true,
+	{Object: "secrets", Name: "get", Params: []Parameter{stringParam("name")}, Returns: "string", Reads: true,
 		Doc: "Gives the value that a secret has at the moment. Logs show `***` in its place.", Example: "secrets.get('shop-key').length", Result: `12`},
-	{Object: "secrets", Name: "sign", Params: []Parameter{text("name"), text("text")}, Returns: "string", Reads: true,
+	{Object: "secrets", Name: "sign", Params: []Parameter{stringParam("name"), stringParam("text")}, Returns: "string", Reads: true,
 		Doc:     "Gives the HMAC-SHA-256 of a text with a secret as its key, in hexadecimal digits, as many webhooks are signed.",
 		Example: "secrets.sign('shop-key', 'paid').slice(0, 8)", Result: `"08e48bd5"`},
 
-	{Object: "timers", Name: "after", Params: []Parameter{{Name: "milliseconds", Kind: value.KindNumber, Type: "number"}, anything("value")}, Returns: "string",
+	{Object: "timers", Name: "after", Params: []Parameter{{Name: "milliseconds", Kind: value.KindNumber, Type: "number"}, anyParam("value")}, Returns: "string",
 		Doc: "Calls this function after a time, with a value, and gives the id of the timer.", Example: "timers.after(60_000, {seat: '12a'}).length", Result: `31`},
-	{Object: "timers", Name: "at", Params: []Parameter{{Name: "time", Type: "number | Date"}, anything("value")}, Returns: "string",
+	{Object: "timers", Name: "at", Params: []Parameter{{Name: "time", Type: "number | Date"}, anyParam("value")}, Returns: "string",
 		Doc: "Calls this function at a time: Unix milliseconds, or a `Date`.", Example: "timers.at(new Date('2026-01-31T12:00:00Z'), 'noon').split('-')[0]", Result: `"01769860800000"`},
-	{Object: "timers", Name: "cancel", Params: []Parameter{text("id")}, Returns: "boolean",
+	{Object: "timers", Name: "cancel", Params: []Parameter{stringParam("id")}, Returns: "boolean",
 		Doc:     "Cancels a timer, and tells whether it was still set at this location. One that fires elsewhere at the same moment still calls the function.",
 		Example: "[timers.cancel(timers.after(1000, null)), timers.cancel('1')]", Result: `[true, false]`},
 
@@ -76,6 +76,6 @@ var methods = []Method{
 		Returns: "{ ticket: string; expires: number }", Reads: true,
 		Doc:     "Signs a ticket for a subject, which rules see as `@user`. It lasts 900 `seconds` by default, and `expires` is in Unix seconds. `roles` is optional if the function may issue only one.",
 		Example: "typeof tickets.issue({subject: 'guest:17', roles: ['read']}).ticket", Result: `"string"`},
-	{Object: "tickets", Name: "revoke", Params: []Parameter{text("subject")}, Returns: "void",
+	{Object: "tickets", Name: "revoke", Params: []Parameter{stringParam("subject")}, Returns: "void",
 		Doc: "Ends the earlier tickets and provider tokens of a subject at all locations, when the transaction is committed.", Example: "tickets.revoke('guest:17')", Result: `null`},
 }

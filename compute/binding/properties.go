@@ -2,8 +2,7 @@ package binding
 
 import "slices"
 
-// Property is a member of the third argument that describes the call. The host supplies its
-// value on demand.
+// Property is a field of a function's third argument, the context, that describes the call. The host supplies its value on demand.
 type Property struct {
 	Name string
 	Type string // in TypeScript
@@ -23,10 +22,10 @@ var properties = []Property{
 	{ID, "string", "A UUID that is the same in all repeats of the call: for the same message, or the same `Idempotency-Key` and caller. Otherwise it is random."},
 }
 
-// Properties lists the properties in the order of the reference.
+// Properties lists the properties in the order of the reference page.
 func Properties() []Property { return slices.Clone(properties) }
 
-// IsProperty reports whether a function asks for a property, and not for a method.
-func IsProperty(what string) bool {
-	return slices.ContainsFunc(properties, func(p Property) bool { return p.Name == what })
+// IsProperty reports whether the name in a host call is that of a property rather than a method.
+func IsProperty(name string) bool {
+	return slices.ContainsFunc(properties, func(p Property) bool { return p.Name == name })
 }

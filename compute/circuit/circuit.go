@@ -1,7 +1,8 @@
-// Package circuit turns changes of documents into changes of the result of a query.
+// Package circuit maintains the result of a query incrementally: it turns changes of documents into changes of the result.
 //
-// A change is a row with the weight 1 or -1, as in DBSP. A circuit is a chain of operators with state (source, join, group and
-// top-k, which also serves DISTINCT). Between two of them lies a segment: the operations that look at one row alone.
+// A change is a row with the weight 1 or -1, as in DBSP. A circuit is a chain of stateful operators (source, join, group and
+// top-k, which also serves DISTINCT). Between two of them lies a segment: the stateless operations, such as filters and
+// projections.
 //
 // Operators keep their state in cells: the entries of an ordered key-value table that the caller provides.
 //
@@ -34,7 +35,7 @@ const (
 	FreePrefix = 0xf0
 )
 
-// ErrDamaged says that the cells are not those that the circuit wrote.
+// ErrDamaged means that the stored state is corrupt.
 var ErrDamaged = errors.New("the state of an incremental query is damaged")
 
 // Change adds a row to the result or retracts it.
@@ -74,14 +75,14 @@ type Circuit struct {
 	cells  aggregate.Cells
 	host   Host
 	output Output
-	inputs []receiver // where the rows of each source go
-	groups []*group   // in the order of the chain
-	err    error
+	inputs []receiver       // where the rows of each source go
+	groups []*groupOperator // in the order of the chain
+	err    error            // the first error that stopped the circuit
 
-	// The evaluation of one segment for one row.
-	env       closure.Env
-	failure   error
-	allocated int
+	// The state of the current evaluation of a segment for one row.
+	env            closure.Env
+	rowErr         error
+	allocatedBytes int
 }
 
 // row is what operators exchange. The plan knows what its values mean.
@@ -100,14 +101,14 @@ func New(plan *Plan, cells aggregate.Cells, host Host, output Output) *Circuit {
 	next := c.emit
 	for i := len(plan.stages) - 1; i >= 0; i-- {
 		s := plan.stages[i]
-		next = s.operator.connect(c, c.through(s.then, next))
+		next = s.operator.connect(c, c.withSegment(s.segment, next))
 	}
 	c.inputs[0] = next
 	c.resetEnv()
 	return c
 }
 
-// Set gives a document its present content, or null if it does not exist. Setting the same content again changes nothing.
+// Set reports the current content of a document, or null if it does not exist. Setting the same content again changes nothing.
 func (c *Circuit) Set(collection, key string, document value.Value) error {
 	for i, s := range c.plan.sources {
 		if s.collection == collection && c.err == nil {
@@ -117,7 +118,7 @@ func (c *Circuit) Set(collection, key string, document value.Value) error {
 	return c.err
 }
 
-// Flush passes on the changes that groups have gathered.
+// Flush emits the changes that the group operators have buffered.
 func (c *Circuit) Flush() error {
 	for _, g := range c.groups {
 		g.flush()
@@ -131,8 +132,9 @@ func (c *Circuit) emit(r row, weight int64) {
 	}
 }
 
-// through puts a segment before a receiver. A row that failed when it was added fails again when retracted, which ends its Failure.
-func (c *Circuit) through(s *segment, next receiver) receiver {
+// withSegment returns a receiver that evaluates s for each row and passes the results to next. A row that failed when it was
+// added fails again when it is retracted, which retracts its Failure.
+func (c *Circuit) withSegment(s *segment, next receiver) receiver {
 	return func(in row, weight int64) {
 		out, failure := s.evaluate(c, in, "")
 		if failure != nil && c.err == nil {
@@ -147,15 +149,17 @@ func (c *Circuit) through(s *segment, next receiver) receiver {
 	}
 }
 
+// stop records an error that ends the whole circuit. A nil error has no effect.
 func (c *Circuit) stop(err error) {
 	if c.err == nil {
 		c.err = err
 	}
 }
 
-func (c *Circuit) fail(failure error) {
-	if c.failure == nil {
-		c.failure = failure
+// failRow records an error that affects only the row being evaluated. A nil error has no effect.
+func (c *Circuit) failRow(failure error) {
+	if c.rowErr == nil {
+		c.rowErr = failure
 	}
 }
 
@@ -168,16 +172,16 @@ func (c *Circuit) yield() error {
 
 // grow accounts for memory that an expression is about to allocate.
 func (c *Circuit) grow(bytes int) error {
-	if c.allocated += bytes; bytes > maxAllocated || c.allocated > maxAllocated {
-		c.fail(fmt.Errorf("its expressions take more than %d MiB", maxAllocated>>20))
+	if c.allocatedBytes += bytes; bytes > maxAllocatedBytes || c.allocatedBytes > maxAllocatedBytes {
+		c.failRow(fmt.Errorf("its expressions take more than %d MiB", maxAllocatedBytes>>20))
 	}
-	c.fail(c.yield())
-	return c.failure
+	c.failRow(c.yield())
+	return c.rowErr
 }
 
-// resetEnv forgets the values of constant expressions, which a failure may have spoiled.
+// resetEnv discards the cached values of constant expressions, which may be invalid after a failure.
 func (c *Circuit) resetEnv() {
-	c.env = closure.Env{Failed: &c.failure, Grow: c.grow, Task: c, Context: &fn.Context{Grow: c.grow, Fail: c.fail, Check: c.yield}}
+	c.env = closure.Env{Failed: &c.rowErr, Grow: c.grow, Task: c, Context: &fn.Context{Grow: c.grow, Fail: c.failRow, Check: c.yield}}
 	c.plan.shape.Begin(&c.env, value.Null())
 }
 

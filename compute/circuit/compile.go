@@ -12,24 +12,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// draft is a segment whose projection is not known yet.
-type draft struct {
+// segmentBuilder collects the stateless operations between two operators (a segment) until its projection is known.
+type segmentBuilder struct {
 	segment   *segment
 	variables []*ast.Variable // by slot
 	ops       []ast.Operation
 }
 
-func (d *draft) slot(v *ast.Variable) int { return slices.Index(d.variables, v) }
+func (d *segmentBuilder) slot(v *ast.Variable) int { return slices.Index(d.variables, v) }
 
-func (d *draft) add(o ast.Operation) {
+func (d *segmentBuilder) add(o ast.Operation) {
 	d.ops = append(d.ops, o)
 	if collectionOf(o) == "" { // a document comes in as a value of the row
 		d.variables = append(d.variables, ast.Declares(o)...)
 	}
 }
 
-// binds reports whether the draft has all variables of an expression.
-func (d *draft) binds(e ast.Expr) bool {
+// bindsAll reports whether all variables of e are bound in the segment.
+func (d *segmentBuilder) bindsAll(e ast.Expr) bool {
 	for v := range ast.Uses(e) {
 		if d.slot(v) < 0 {
 			return false
@@ -38,11 +38,11 @@ func (d *draft) binds(e ast.Expr) bool {
 	return true
 }
 
-// compile completes the segment, whose rows have the values of keys and then those of others.
-func (d *draft) compile(shape *closure.Shape, keys, others []ast.Expr) (err error) {
+// compile finishes the segment. Its output rows consist of the values of keys, followed by those of others.
+func (d *segmentBuilder) compile(shape *closure.Shape, keys, others []ast.Expr) (err error) {
 	compiler := &closure.Compiler{Shape: shape, Slot: d.slot, Subquery: compileSubquery}
 	s := d.segment
-	s.slots, s.keys, s.steps = len(d.variables), len(keys), make([]step, len(d.ops))
+	s.slots, s.numKeys, s.steps = len(d.variables), len(keys), make([]step, len(d.ops))
 	for i, o := range d.ops {
 		if s.steps[i], err = compileStep(compiler, o); err != nil {
 			return err
@@ -55,8 +55,8 @@ func (d *draft) compile(shape *closure.Shape, keys, others []ast.Expr) (err erro
 func compileStep(c *closure.Compiler, o ast.Operation) (step, error) {
 	switch o := o.(type) {
 	case *ast.Filter:
-		holds, err := c.Test(o.Cond)
-		return filterStep(holds), err
+		predicate, err := c.Test(o.Cond)
+		return filterStep(predicate), err
 	case *ast.Let:
 		expression, err := c.Eval(o.Expr)
 		return letStep(c.Slot(o.Var), expression), err
@@ -88,7 +88,7 @@ func compileSubquery(s *ast.Subquery, c *closure.Compiler) (closure.Eval, error)
 	}
 	body.Ops = append(body.Ops, &ast.Return{Expr: ast.Substitute(s, unnamed)})
 	text := (&ast.Query{Body: body}).String()
-	if _, err := checkText(text, nil); err != nil {
+	if _, err := parseAndCheck(text, nil); err != nil {
 		return nil, err
 	}
 	parameters, err := c.Eval(bind)
@@ -96,13 +96,13 @@ func compileSubquery(s *ast.Subquery, c *closure.Compiler) (closure.Eval, error)
 		circuit := env.Task.(*Circuit)
 		result, failure, err := circuit.host.Subquery(text, parameters(env, variables))
 		circuit.stop(err)
-		circuit.fail(failure)
-		circuit.fail(circuit.grow(textSize(result, maxAllocated)))
+		circuit.failRow(failure)
+		circuit.failRow(circuit.grow(estimateJSONSize(result, maxAllocatedBytes)))
 		return result
 	}, err
 }
 
-func checkText(text string, bind map[string]value.Value) (*check.Checked, error) {
+func parseAndCheck(text string, bind map[string]value.Value) (*check.Checked, error) {
 	parsed, err := parse.Query(text, parse.Limits{})
 	if err != nil {
 		return nil, err
@@ -112,8 +112,8 @@ func checkText(text string, bind map[string]value.Value) (*check.Checked, error)
 
 func ref(v *ast.Variable) ast.Expr { return &ast.Ref{Name: v.Name, Var: v} }
 
-// usedPart returns an expression for as much of a variable as the operations read, or nil if they do not use it.
-func usedPart(v *ast.Variable, ops []ast.Operation) ast.Expr {
+// projectUsedFields returns an object with the fields of v that ops read, v itself if they use it whole, or nil if they do not use it.
+func projectUsedFields(v *ast.Variable, ops []ast.Operation) ast.Expr {
 	whole, fields := false, &ast.Object{}
 	ast.WalkBlock(&ast.Block{Ops: ops}, nil, func(e ast.Expr) bool {
 		switch e := e.(type) {

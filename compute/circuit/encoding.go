@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In cells, numbers are varints, texts follow their length, and a list of values is a JSON array.
+// In the stored state, numbers are varints, strings are length-prefixed, and a list of values is a JSON array.
 
 func appendText[T string | []byte](cell []byte, text T) []byte {
 	return append(binary.AppendVarint(cell, int64(len(text))), text...)
@@ -30,25 +30,25 @@ type decoder struct {
 	rest    []byte
 }
 
-func (d *decoder) damaged() {
+func (d *decoder) markDamaged() {
 	d.rest = nil
 	d.circuit.stop(ErrDamaged)
 }
 
-func (d *decoder) number() int64 {
+func (d *decoder) readVarint() int64 {
 	n, size := binary.Varint(d.rest)
 	if size <= 0 {
-		d.damaged()
+		d.markDamaged()
 		return 0
 	}
 	d.rest = d.rest[size:]
 	return n
 }
 
-func (d *decoder) text() (text []byte) {
-	n := d.number()
+func (d *decoder) readBytes() (text []byte) {
+	n := d.readVarint()
 	if n < 0 || n > int64(len(d.rest)) {
-		d.damaged()
+		d.markDamaged()
 		return nil
 	}
 	text, d.rest = d.rest[:n], d.rest[n:]

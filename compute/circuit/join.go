@@ -23,47 +23,47 @@ const (
 //
 //	prefix | side | join keys | row ID -> the other values
 type join struct {
-	prefix byte
-	source int // the right side
-	keys   int
-	widths [2]int // how many other values each side has
+	prefix  byte
+	source  int // the index of the right side in Plan.sources
+	numKeys int
+	widths  [2]int // how many other values each side has
 }
 
 func (j *join) connect(c *Circuit, next receiver) receiver {
-	c.inputs[j.source] = func(r row, weight int64) { j.change(c, right, r, weight, next) }
-	return func(r row, weight int64) { j.change(c, left, r, weight, next) }
+	c.inputs[j.source] = func(r row, weight int64) { j.apply(c, right, r, weight, next) }
+	return func(r row, weight int64) { j.apply(c, left, r, weight, next) }
 }
 
-func (j *join) change(c *Circuit, side byte, r row, weight int64, next receiver) {
-	space := slices.Clip(appendKeys([]byte{j.prefix, side}, r.values[:j.keys]))
-	if r.values = r.values[j.keys:]; weight > 0 {
-		c.cells.Put(append(space, r.id...), encodeValues(r.values))
+func (j *join) apply(c *Circuit, side byte, r row, weight int64, next receiver) {
+	keyPrefix := slices.Clip(appendKeys([]byte{j.prefix, side}, r.values[:j.numKeys]))
+	if r.values = r.values[j.numKeys:]; weight > 0 {
+		c.cells.Put(append(keyPrefix, r.id...), encodeValues(r.values))
 	} else {
-		c.cells.Delete(append(space, r.id...))
+		c.cells.Delete(append(keyPrefix, r.id...))
 	}
 	other := right - side
-	space[1] = other
-	for from := space; from != nil && c.yield() == nil; {
-		var partners []row
-		partners, from = j.page(c, space, from, j.widths[other])
-		for _, partner := range partners {
+	keyPrefix[1] = other
+	for from := keyPrefix; from != nil && c.yield() == nil; {
+		var matches []row
+		matches, from = j.readPage(c, keyPrefix, from, j.widths[other])
+		for _, match := range matches {
 			var pair [2]row
-			pair[side], pair[other] = r, partner
+			pair[side], pair[other] = r, match
 			next(row{id: pair[left].id + pair[right].id, values: slices.Concat(pair[left].values, pair[right].values)}, weight)
 		}
 	}
 }
 
-// page reads rows of a key space, and returns the key of the next one, or nil.
-func (j *join) page(c *Circuit, space, from []byte, width int) (rows []row, next []byte) {
+// readPage reads a page of the rows under keyPrefix, starting at from. next is the key to continue at, or nil at the end.
+func (j *join) readPage(c *Circuit, keyPrefix, from []byte, width int) (rows []row, next []byte) {
 	size := 0
-	c.cells.Scan(from, state.PrefixEnd(space), func(key, cell []byte) bool {
+	c.cells.Scan(from, state.PrefixEnd(keyPrefix), func(key, cell []byte) bool {
 		if len(rows) == pageRows || size > pageBytes {
 			next = slices.Clone(key)
 			return false
 		}
 		size += len(key) + len(cell)
-		rows = append(rows, row{id: string(key[len(space):]), values: c.decodeValues(cell, width)})
+		rows = append(rows, row{id: string(key[len(keyPrefix):]), values: c.decodeValues(cell, width)})
 		return true
 	})
 	return rows, next

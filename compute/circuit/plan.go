@@ -12,7 +12,7 @@ import (
 
 // Plan is a compiled query. It does not change, so circuits may share it.
 type Plan struct {
-	Collections []string // those that it reads, each once
+	Collections []string // the distinct collections that the query reads
 
 	shape   closure.Shape
 	sources []*source // the first one begins the chain, and each other one is the right side of a join
@@ -22,7 +22,7 @@ type Plan struct {
 // stage is an operator with the segment after it.
 type stage struct {
 	operator operator
-	then     *segment
+	segment  *segment
 }
 
 type operator interface {
@@ -31,12 +31,12 @@ type operator interface {
 }
 
 // CompileText is Compile for the text of a query and an object with its parameters.
-func CompileText(text string, bind value.Value) (plan *Plan, because string) {
+func CompileText(text string, bind value.Value) (plan *Plan, reason string) {
 	parameters := map[string]value.Value{}
 	for _, m := range bind.Members() {
 		parameters[m.Name] = m.Value
 	}
-	checked, err := checkText(text, parameters)
+	checked, err := parseAndCheck(text, parameters)
 	if err != nil {
 		return nil, "it cannot be taken apart: " + err.Error()
 	}
@@ -48,17 +48,17 @@ func CompileText(text string, bind value.Value) (plan *Plan, because string) {
 	}))
 }
 
-// Compile returns the plan of a checked query without parameters, or else why the query has to be run again after each change.
-func Compile(body *ast.Block) (plan *Plan, because string) {
+// Compile returns the plan of a checked query without parameters. If the query cannot be maintained incrementally, it returns the reason instead.
+func Compile(body *ast.Block) (plan *Plan, reason string) {
 	p := &planner{plan: &Plan{}, rest: flatten(body.Ops)}
-	if p.inspect(); p.because == "" {
-		p.begin()
+	if p.checkIncremental(); p.reason == "" {
+		p.planFirstSource()
 	}
-	for len(p.rest) > 0 && p.because == "" {
-		p.next()
+	for len(p.rest) > 0 && p.reason == "" {
+		p.planNext()
 	}
-	if p.because != "" {
-		return nil, p.because
+	if p.reason != "" {
+		return nil, p.reason
 	}
 	return p.plan, ""
 }
@@ -92,8 +92,8 @@ func collectionOf(o ast.Operation) string {
 	return ""
 }
 
-// inspect refuses what depends on more than the documents of the outermost loops.
-func (p *planner) inspect() {
+// checkIncremental refuses a query that writes, or that depends on anything but the documents of its outermost loops.
+func (p *planner) checkIncremental() {
 	others := slices.DeleteFunc(slices.Clone(p.rest), func(o ast.Operation) bool { return collectionOf(o) != "" })
 	ast.WalkBlock(&ast.Block{Ops: others}, func(o ast.Operation) bool {
 		switch o.(type) {
@@ -108,13 +108,13 @@ func (p *planner) inspect() {
 		case *ast.CollectionRef:
 			p.refuse("it reads " + e.Collection.Name + " in a subquery or an expression")
 		case *ast.Call:
-			p.inspectCall(e.Name)
+			p.checkCall(e.Name)
 		}
 		return true
 	})
 }
 
-func (p *planner) inspectCall(name string) {
+func (p *planner) checkCall(name string) {
 	switch f, known := fn.Lookup(name); {
 	case !known || f.Name == fn.Script || f.Name == "CALL" || f.Name == "APPLY":
 		p.refuse("it calls a function in JavaScript, or one that the data selects")

@@ -15,49 +15,50 @@ const (
 	maxRank = 1 << 53
 )
 
-// planner cuts the operations of a query into operators and segments, in the order of the text.
+// planner divides the operations of a query, in source order, into stateful operators and the stateless segments between them.
 type planner struct {
-	plan      *Plan
-	rest      []ast.Operation // not planned yet
-	constants []*ast.Let      // the query begins with these; each segment computes them, so that no cell stores them
-	current   *draft
-	operators byte
-	because   string // the first reason why the query cannot be incremental
+	plan         *Plan
+	rest         []ast.Operation // not planned yet
+	constants    []*ast.Let      // the leading LETs of the query; each segment recomputes them, so they are never stored
+	current      *segmentBuilder // the segment that receives the next stateless operations
+	numOperators byte
+	reason       string // the first reason why the query cannot be incremental
 }
 
-func (p *planner) refuse(because string) {
-	if p.because == "" {
-		p.because = because
+func (p *planner) refuse(reason string) {
+	if p.reason == "" {
+		p.reason = reason
 	}
 }
 
+// newPrefix allocates the first byte of the keys under which an operator stores its state.
 func (p *planner) newPrefix() byte {
-	if p.operators++; p.operators > maxOperators {
+	if p.numOperators++; p.numOperators > maxOperators {
 		p.refuse("it has too many joins, groupings and limits")
 	}
-	return p.operators
+	return p.numOperators
 }
 
-func (p *planner) newDraft(inputs ...*ast.Variable) *draft {
-	d := &draft{segment: &segment{}, variables: inputs}
+func (p *planner) newSegmentBuilder(inputs ...*ast.Variable) *segmentBuilder {
+	d := &segmentBuilder{segment: &segment{}, variables: inputs}
 	for _, constant := range p.constants {
 		d.add(constant)
 	}
 	return d
 }
 
-func (p *planner) compile(d *draft, keys, others []ast.Expr) {
+func (p *planner) compile(d *segmentBuilder, keys, others []ast.Expr) {
 	if err := d.compile(&p.plan.shape, keys, others); err != nil {
 		p.refuse("it cannot be taken apart: " + err.Error())
 	}
 }
 
-// carry compiles d to output keys, followed by the variables that later operations need. It returns those variables.
-func (p *planner) carry(d *draft, keys []ast.Expr) (variables []*ast.Variable) {
+// finishSegment compiles d to output keys, followed by the variables that later operations need. It returns those variables.
+func (p *planner) finishSegment(d *segmentBuilder, keys []ast.Expr) (variables []*ast.Variable) {
 	var parts []ast.Expr
 	for _, v := range d.variables {
 		constant := slices.ContainsFunc(p.constants, func(let *ast.Let) bool { return let.Var == v })
-		if part := usedPart(v, p.rest); part != nil && !constant {
+		if part := projectUsedFields(v, p.rest); part != nil && !constant {
 			variables, parts = append(variables, v), append(parts, part)
 		}
 	}
@@ -67,14 +68,14 @@ func (p *planner) carry(d *draft, keys []ast.Expr) (variables []*ast.Variable) {
 
 // addStage adds an operator whose rows have the values of these variables.
 func (p *planner) addStage(o operator, variables ...*ast.Variable) {
-	p.current = p.newDraft(variables...)
+	p.current = p.newSegmentBuilder(variables...)
 	p.plan.stages = append(p.plan.stages, stage{o, p.current.segment})
 }
 
 // addSource adds a source, whose segment begins with ops. The last of them is its loop.
-func (p *planner) addSource(ops ...ast.Operation) *draft {
+func (p *planner) addSource(ops ...ast.Operation) *segmentBuilder {
 	loop := ops[len(ops)-1]
-	d, collection := p.newDraft(ast.Declares(loop)...), collectionOf(loop)
+	d, collection := p.newSegmentBuilder(ast.Declares(loop)...), collectionOf(loop)
 	for _, o := range ops {
 		d.add(o)
 	}
@@ -85,8 +86,8 @@ func (p *planner) addSource(ops ...ast.Operation) *draft {
 	return d
 }
 
-// rowWise reports whether an operation treats each row without regard to the others. SORT does, since it only changes the ID.
-func rowWise(o ast.Operation) bool {
+// isRowWise reports whether an operation treats each row without regard to the others. SORT does, since it only changes the ID.
+func isRowWise(o ast.Operation) bool {
 	switch o.(type) {
 	case *ast.For, *ast.Let, *ast.Filter, *ast.Sort:
 		return true
@@ -94,9 +95,9 @@ func rowWise(o ast.Operation) bool {
 	return false
 }
 
-// begin plans the operations up to the first loop over a collection.
-func (p *planner) begin() {
-	for i := 0; i < len(p.rest) && rowWise(p.rest[i]); i++ {
+// planFirstSource plans the operations up to the first loop over a collection.
+func (p *planner) planFirstSource() {
+	for i := 0; i < len(p.rest) && isRowWise(p.rest[i]); i++ {
 		if let, ok := p.rest[i].(*ast.Let); ok && i == len(p.constants) {
 			p.constants = append(p.constants, let)
 		}
@@ -109,18 +110,18 @@ func (p *planner) begin() {
 	p.refuse("it does not begin with a loop over one collection")
 }
 
-func (p *planner) next() {
+func (p *planner) planNext() {
 	o := p.rest[0]
 	if p.rest = p.rest[1:]; collectionOf(o) != "" {
-		p.join(o)
+		p.planJoin(o)
 		return
 	}
 	switch o := o.(type) {
 	case *ast.Collect:
-		p.collect(o)
+		p.planCollect(o)
 	case *ast.Limit:
-		offset, variables := p.rank(o.Offset), p.carry(p.current, nil)
-		p.addStage(&topK{prefix: p.newPrefix(), offset: offset, end: offset + p.rank(o.Count), width: len(variables)}, variables...)
+		offset, variables := p.limitOperand(o.Offset), p.finishSegment(p.current, nil)
+		p.addStage(&topK{prefix: p.newPrefix(), offset: offset, end: offset + p.limitOperand(o.Count), width: len(variables)}, variables...)
 	case *ast.Window:
 		p.refuse("WINDOW computes rows from their neighbours")
 	case *ast.Return:
@@ -137,8 +138,8 @@ func (p *planner) next() {
 	}
 }
 
-// rank returns an operand of LIMIT.
-func (p *planner) rank(e ast.Expr) int64 {
+// limitOperand returns the offset or count of a LIMIT, which must be a literal. A missing one is 0.
+func (p *planner) limitOperand(e ast.Expr) int64 {
 	if e == nil {
 		return 0
 	}
@@ -150,32 +151,32 @@ func (p *planner) rank(e ast.Expr) int64 {
 	return int64(min(literal.Value.Float64(), maxRank))
 }
 
-// join plans a further loop over a collection. Of the operations after it, equalities between the sides become the join keys, and
-// those that need one side alone move there.
-func (p *planner) join(loop ast.Operation) {
-	sides := &joinSides{drafts: [2]*draft{p.current, p.addSource(loop)}}
+// planJoin plans a further loop over a collection. Among the operations that follow it, equalities between the two sides become
+// the join keys, and operations that use only one side are pushed down to that side.
+func (p *planner) planJoin(loop ast.Operation) {
+	sides := &joinSides{builders: [2]*segmentBuilder{p.current, p.addSource(loop)}}
 	var kept []ast.Operation
-	for ; len(p.rest) > 0 && rowWise(p.rest[0]); p.rest = p.rest[1:] {
-		if !sides.take(p.rest[0]) {
+	for ; len(p.rest) > 0 && isRowWise(p.rest[0]); p.rest = p.rest[1:] {
+		if !sides.absorb(p.rest[0]) {
 			kept = append(kept, p.rest[0])
 		}
 	}
 	if p.rest = append(kept, p.rest...); len(sides.keys[left]) == 0 {
 		p.refuse("it joins " + collectionOf(loop) + " without an equality to the loops before it")
 	}
-	ofLeft, ofRight := p.carry(sides.drafts[left], sides.keys[left]), p.carry(sides.drafts[right], sides.keys[right])
-	j := &join{prefix: p.newPrefix(), source: len(p.plan.sources) - 1, keys: len(sides.keys[left]), widths: [2]int{len(ofLeft), len(ofRight)}}
-	p.addStage(j, append(ofLeft, ofRight...)...)
+	leftVars, rightVars := p.finishSegment(sides.builders[left], sides.keys[left]), p.finishSegment(sides.builders[right], sides.keys[right])
+	j := &join{prefix: p.newPrefix(), source: len(p.plan.sources) - 1, numKeys: len(sides.keys[left]), widths: [2]int{len(leftVars), len(rightVars)}}
+	p.addStage(j, append(leftVars, rightVars...)...)
 }
 
 // joinSides is a join that is being planned.
 type joinSides struct {
-	drafts [2]*draft
-	keys   [2][]ast.Expr
+	builders [2]*segmentBuilder
+	keys     [2][]ast.Expr
 }
 
-// take moves an operation into the join or before it, if that is possible.
-func (s *joinSides) take(o ast.Operation) bool {
+// absorb turns an operation into a join key or pushes it down to one side, and reports whether that was possible.
+func (s *joinSides) absorb(o ast.Operation) bool {
 	switch o := o.(type) {
 	case *ast.Let:
 		return s.pushDown(o, o.Expr)
@@ -190,8 +191,8 @@ func (s *joinSides) take(o ast.Operation) bool {
 }
 
 func (s *joinSides) pushDown(o ast.Operation, e ast.Expr) bool {
-	for _, side := range s.drafts {
-		if side.binds(e) {
+	for _, side := range s.builders {
+		if side.bindsAll(e) {
 			side.add(o)
 			return true
 		}
@@ -199,19 +200,19 @@ func (s *joinSides) pushDown(o ast.Operation, e ast.Expr) bool {
 	return false
 }
 
-func (s *joinSides) addKey(ofLeft, ofRight ast.Expr) bool {
-	if !s.drafts[left].binds(ofLeft) || !s.drafts[right].binds(ofRight) {
+func (s *joinSides) addKey(leftKey, rightKey ast.Expr) bool {
+	if !s.builders[left].bindsAll(leftKey) || !s.builders[right].bindsAll(rightKey) {
 		return false
 	}
-	s.keys[left], s.keys[right] = append(s.keys[left], ofLeft), append(s.keys[right], ofRight)
+	s.keys[left], s.keys[right] = append(s.keys[left], leftKey), append(s.keys[right], rightKey)
 	return true
 }
 
-func (p *planner) collect(o *ast.Collect) {
+func (p *planner) planCollect(o *ast.Collect) {
 	if o.Into != nil {
 		p.refuse("INTO gathers whole rows")
 	}
-	g := &grouping{prefix: p.newPrefix(), keys: len(o.Groups)}
+	g := &grouping{prefix: p.newPrefix(), numKeys: len(o.Groups)}
 	var inputs []ast.Expr
 	var results, counts []*ast.Variable
 	for _, by := range o.Groups {

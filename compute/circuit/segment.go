@@ -12,10 +12,10 @@ import (
 
 // Limits for the output and the memory of a segment per input row.
 const (
-	maxRows      = 19_999
-	maxRowBytes  = 32 << 20
-	maxKeyBytes  = 4 << 20 // of the values that go into the keys of cells
-	maxAllocated = 128 << 20
+	maxRows           = 19_999
+	maxRowBytes       = 32 << 20
+	maxKeyBytes       = 4 << 20 // of the values that go into the keys of cells
+	maxAllocatedBytes = 128 << 20
 )
 
 var (
@@ -25,10 +25,10 @@ var (
 
 // segment is a sequence of FILTER, LET, SORT and loops over arrays, followed by a projection. It has no state.
 type segment struct {
-	slots   int // for its variables; the values of the incoming row take the first ones
+	slots   int // the number of variables; the values of the input row fill the first slots
 	steps   []step
 	outputs []closure.Eval
-	keys    int // how many of the first outputs go into the keys of cells
+	numKeys int // how many of the first outputs go into the keys of cells
 }
 
 // step is one operation. It calls e.run(next, id) for each row that it yields.
@@ -37,28 +37,28 @@ type step func(e *evaluation, next int, id string)
 // evaluation is the state of a segment while it processes one input row.
 type evaluation struct {
 	*segment
-	circuit   *Circuit
-	document  string // the key, in a source
-	variables []value.Value
-	rows      []row
-	bytes     int
+	circuit     *Circuit
+	documentKey string // empty unless the segment belongs to a source
+	variables   []value.Value
+	rows        []row
+	bytes       int
 }
 
-// evaluate returns all rows that follow from one, or none if it fails.
-func (s *segment) evaluate(c *Circuit, in row, document string) (out []row, failure error) {
-	e := evaluation{segment: s, circuit: c, document: document, variables: make([]value.Value, s.slots)}
+// evaluate returns the output rows for one input row, or none if the evaluation fails.
+func (s *segment) evaluate(c *Circuit, in row, documentKey string) (out []row, failure error) {
+	e := evaluation{segment: s, circuit: c, documentKey: documentKey, variables: make([]value.Value, s.slots)}
 	copy(e.variables, in.values)
-	c.failure, c.allocated = c.yield(), 0
-	if e.run(0, in.id); c.failure != nil {
+	c.rowErr, c.allocatedBytes = c.yield(), 0
+	if e.run(0, in.id); c.rowErr != nil {
 		c.resetEnv()
-		return nil, c.failure
+		return nil, c.rowErr
 	}
 	return e.rows, nil
 }
 
 func (e *evaluation) run(step int, id string) {
 	switch {
-	case e.circuit.failure != nil:
+	case e.circuit.rowErr != nil:
 	case step < len(e.steps):
 		e.steps[step](e, step+1, id)
 	default:
@@ -66,39 +66,41 @@ func (e *evaluation) run(step int, id string) {
 	}
 }
 
-func (e *evaluation) value(of closure.Eval) value.Value { return of(&e.circuit.env, e.variables) }
+func (e *evaluation) eval(expression closure.Eval) value.Value {
+	return expression(&e.circuit.env, e.variables)
+}
 
 func (e *evaluation) project(id string) {
 	r := row{id: id, values: make([]value.Value, len(e.outputs)), ordinal: len(e.rows)}
 	size, keySize := len(id), len(id)
 	for i, output := range e.outputs {
-		r.values[i] = e.value(output)
-		if size += textSize(r.values[i], maxRowBytes); i < e.keys {
+		r.values[i] = e.eval(output)
+		if size += estimateJSONSize(r.values[i], maxRowBytes); i < e.numKeys {
 			keySize = size
 		}
 	}
 	if e.rows, e.bytes = append(e.rows, r), e.bytes+size; len(e.rows) > maxRows {
-		e.circuit.fail(errTooManyRows)
+		e.circuit.failRow(errTooManyRows)
 	}
 	if e.bytes > maxRowBytes || keySize > maxKeyBytes {
-		e.circuit.fail(errTooLarge)
+		e.circuit.failRow(errTooLarge)
 	}
 }
 
-// textSize estimates the length of a value as JSON, and stops counting beyond limit. Unlike its size in memory, this is the same
+// estimateJSONSize estimates the length of a value as JSON, and stops counting beyond limit. Unlike its size in memory, this is the same
 // for a value that was read from a cell.
-func textSize(v value.Value, limit int) int {
+func estimateJSONSize(v value.Value, limit int) int {
 	size := 2
 	switch v.Kind() {
 	case value.KindString:
 		size += len(v.Str())
 	case value.KindArray:
 		for items := v.Items(); len(items) > 0 && size <= limit; items = items[1:] {
-			size += textSize(items[0], limit-size)
+			size += estimateJSONSize(items[0], limit-size)
 		}
 	case value.KindObject:
 		for members := v.Members(); len(members) > 0 && size <= limit; members = members[1:] {
-			size += len(members[0].Name) + textSize(members[0].Value, limit-size)
+			size += len(members[0].Name) + estimateJSONSize(members[0].Value, limit-size)
 		}
 	default:
 		size = 8
@@ -107,11 +109,11 @@ func textSize(v value.Value, limit int) int {
 }
 
 // documentStep is the loop over a collection. It adds the document's key to the row ID.
-func documentStep(e *evaluation, next int, id string) { e.run(next, id+e.document+"\x00") }
+func documentStep(e *evaluation, next int, id string) { e.run(next, id+e.documentKey+"\x00") }
 
-func filterStep(holds closure.Test) step {
+func filterStep(predicate closure.Test) step {
 	return func(e *evaluation, next int, id string) {
-		if holds(&e.circuit.env, e.variables) {
+		if predicate(&e.circuit.env, e.variables) {
 			e.run(next, id)
 		}
 	}
@@ -119,16 +121,16 @@ func filterStep(holds closure.Test) step {
 
 func letStep(slot int, expression closure.Eval) step {
 	return func(e *evaluation, next int, id string) {
-		e.variables[slot] = e.value(expression)
+		e.variables[slot] = e.eval(expression)
 		e.run(next, id)
 	}
 }
 
 func unnestStep(slot int, array closure.Eval) step {
 	return func(e *evaluation, next int, id string) {
-		c, list := e.circuit, e.value(array)
+		c, list := e.circuit, e.eval(array)
 		if list.Kind() != value.KindArray {
-			c.fail(fmt.Errorf("array expected: FOR goes over a collection or an array, not over a value of type %s", list.Kind()))
+			c.failRow(fmt.Errorf("array expected: FOR goes over a collection or an array, not over a value of type %s", list.Kind()))
 		}
 		for i, item := range list.Items() {
 			if c.grow(1) != nil { // this also bounds the work of nested loops
@@ -145,9 +147,9 @@ func sortStep(keys []ast.SortKey, values []closure.Eval) step {
 	return func(e *evaluation, next int, id string) {
 		var order []byte
 		for i, key := range keys {
-			start, v := len(order), e.value(values[i])
-			if start+textSize(v, maxKeyBytes) > maxKeyBytes {
-				e.circuit.fail(errTooLarge)
+			start, v := len(order), e.eval(values[i])
+			if start+estimateJSONSize(v, maxKeyBytes) > maxKeyBytes {
+				e.circuit.failRow(errTooLarge)
 				return
 			}
 			order = value.AppendKey(order, v)

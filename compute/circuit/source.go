@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// source is a loop over a collection. It stores the rows that it has passed on for each document, and retracts those, so it needs
-// no earlier version of the document. A document without rows has no cell, and one that has failed has an empty one.
+// source is the operator for a loop over a collection. It stores the rows that it has emitted for each document, so it can
+// retract them without the earlier version of the document. A document without rows has no cell, and one whose evaluation
+// failed has an empty cell.
 //
 //	prefix | document key -> ID and values of each row
 type source struct {
@@ -42,7 +43,7 @@ func (s *source) set(c *Circuit, key string, document value.Value, next receiver
 	}
 	unchanged := make([]bool, len(added))
 	for i, d := 0, (decoder{c, stored}); len(d.rest) > 0; i++ {
-		old := row{id: string(d.text()), values: c.decodeValues(d.text(), len(s.segment.outputs)), ordinal: i}
+		old := row{id: string(d.readBytes()), values: c.decodeValues(d.readBytes(), len(s.segment.outputs)), ordinal: i}
 		if i < len(added) && added[i].id == old.id && slices.EqualFunc(added[i].values, old.values, value.Identical) {
 			unchanged[i] = true
 		} else {

@@ -19,30 +19,30 @@ type topK struct {
 	distinct    bool
 }
 
-// ranking is one partition of a topK during a change.
-type ranking struct {
-	circuit *Circuit
-	space   []byte // the key prefix of its cells
-	size    int64  // before the change
+// topKPartition is one partition of a topK during a change.
+type topKPartition struct {
+	circuit   *Circuit
+	keyPrefix []byte // of the partition's cells
+	size      int64  // the number of rows before the change
 }
 
 func (t *topK) connect(c *Circuit, next receiver) receiver {
 	return func(r row, weight int64) {
 		if c.yield() == nil {
-			t.change(c, r, weight, next)
+			t.apply(c, r, weight, next)
 		}
 	}
 }
 
-func (t *topK) change(c *Circuit, r row, weight int64, next receiver) {
-	p := ranking{circuit: c, space: []byte{t.prefix}}
+func (t *topK) apply(c *Circuit, r row, weight int64, next receiver) {
+	p := topKPartition{circuit: c, keyPrefix: []byte{t.prefix}}
 	if t.distinct {
-		p.space = appendKeys(p.space, r.values)
+		p.keyPrefix = appendKeys(p.keyPrefix, r.values)
 	}
 	var lastSkipped, lastTaken string
-	if header, found := c.cells.Get(p.space); found {
+	if header, found := c.cells.Get(p.keyPrefix); found {
 		d := decoder{c, header}
-		p.size, lastSkipped, lastTaken = d.number(), string(d.text()), string(d.text())
+		p.size, lastSkipped, lastTaken = d.readVarint(), string(d.readBytes()), string(d.readBytes())
 	}
 	move := p.remove
 	if weight > 0 {
@@ -51,15 +51,15 @@ func (t *topK) change(c *Circuit, r row, weight int64, next receiver) {
 	} else {
 		c.cells.Delete(p.key(r.id))
 	}
-	skipped, unskipped := move(r.id, t.offset, &lastSkipped)
-	taken, untaken := move(r.id, t.end, &lastTaken)
+	entersOffset, leavesOffset := move(r.id, t.offset, &lastSkipped)
+	entersEnd, leavesEnd := move(r.id, t.end, &lastTaken)
 	if p.size+weight == 0 {
-		c.cells.Delete(p.space)
+		c.cells.Delete(p.keyPrefix)
 	} else {
-		c.cells.Put(p.space, appendText(appendText(binary.AppendVarint(nil, p.size+weight), lastSkipped), lastTaken))
+		c.cells.Put(p.keyPrefix, appendText(appendText(binary.AppendVarint(nil, p.size+weight), lastSkipped), lastTaken))
 	}
-	// The output is the first end rows (taken) minus the first offset rows (skipped), so a row that enters or leaves both changes nothing.
-	pass := func(id, cancelledBy string, weight int64) {
+	// The output is the first end rows minus the first offset rows, so a row that enters or leaves both sets changes nothing.
+	emit := func(id, cancelledBy string, weight int64) {
 		switch id {
 		case "", cancelledBy:
 		case r.id:
@@ -69,53 +69,53 @@ func (t *topK) change(c *Circuit, r row, weight int64, next receiver) {
 			next(row{id: id, values: c.decodeValues(cell, t.width)}, weight)
 		}
 	}
-	pass(untaken, unskipped, -1)
-	pass(skipped, taken, -1)
-	pass(taken, skipped, 1)
-	pass(unskipped, untaken, 1)
+	emit(leavesEnd, leavesOffset, -1)
+	emit(entersOffset, entersEnd, -1)
+	emit(entersEnd, entersOffset, 1)
+	emit(leavesOffset, leavesEnd, 1)
 }
 
-func (p *ranking) key(id string) []byte { return append(slices.Clip(p.space), id...) }
+func (p *topKPartition) key(id string) []byte { return append(slices.Clip(p.keyPrefix), id...) }
 
 // insert returns the IDs that enter and leave the first n rows when a row is added, and updates the last ID of those.
-func (p *ranking) insert(id string, n int64, last *string) (enters, leaves string) {
+func (p *topKPartition) insert(id string, n int64, last *string) (enters, leaves string) {
 	switch {
 	case p.size < n:
 		enters, *last = id, max(*last, id)
 	case id < *last:
 		enters, leaves = id, *last
-		*last = p.before(leaves)
+		*last = p.previousID(leaves)
 	}
 	return enters, leaves
 }
 
 // remove is like insert for a row that is retracted.
-func (p *ranking) remove(id string, n int64, last *string) (enters, leaves string) {
+func (p *topKPartition) remove(id string, n int64, last *string) (enters, leaves string) {
 	switch {
 	case id > *last:
 		return "", ""
 	case p.size > n:
-		*last = p.after(*last)
+		*last = p.nextID(*last)
 		return *last, id
 	case p.size > 1 && id == *last:
-		*last = p.before(id)
+		*last = p.previousID(id)
 	}
 	return "", id
 }
 
-func (p *ranking) before(id string) (found string) {
-	p.circuit.cells.ScanReverse(p.space, p.key(id), p.takeID(&found))
+func (p *topKPartition) previousID(id string) (found string) {
+	p.circuit.cells.ScanReverse(p.keyPrefix, p.key(id), p.captureFirstID(&found))
 	return found
 }
 
-func (p *ranking) after(id string) (found string) {
-	p.circuit.cells.Scan(append(p.key(id), 0), state.PrefixEnd(p.space), p.takeID(&found))
+func (p *topKPartition) nextID(id string) (found string) {
+	p.circuit.cells.Scan(append(p.key(id), 0), state.PrefixEnd(p.keyPrefix), p.captureFirstID(&found))
 	return found
 }
 
-func (p *ranking) takeID(id *string) func(key, cell []byte) bool {
+func (p *topKPartition) captureFirstID(id *string) func(key, cell []byte) bool {
 	return func(key, _ []byte) bool {
-		*id = string(key[len(p.space):])
+		*id = string(key[len(p.keyPrefix):])
 		return false
 	}
 }

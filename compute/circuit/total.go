@@ -7,14 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// retractable lists the aggregates of C8QL that a total can compute. LENGTH needs none, because each group counts its rows.
+// retractable lists the C8QL aggregates that can be updated when a row is removed. LENGTH needs no state, because each group counts its rows.
 var retractable = map[string]aggregate.Kind{
 	"SUM": aggregate.Sum, "AVERAGE": aggregate.Mean, "MIN": aggregate.Min, "MAX": aggregate.Max, "COUNT_DISTINCT": aggregate.Count,
 	"VARIANCE_POPULATION": aggregate.Variance, "VARIANCE_SAMPLE": aggregate.SampleVariance,
 	"STDDEV_POPULATION": aggregate.StdDev, "STDDEV_SAMPLE": aggregate.SampleStdDev,
 }
 
-// total is one aggregate of one group, with the rules of C8QL for nulls and types.
+// total is the running state of one aggregate function for one group. It follows the rules of C8QL for nulls and types.
 type total struct {
 	numbers    aggregate.Accumulator
 	nonNumbers int64       // how many values are neither numbers nor null
@@ -35,7 +35,8 @@ func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
 	}
 }
 
-// withSpelling wraps a value so that 1 and 1.0 differ. Otherwise the text of a minimum would depend on rows that are gone.
+// withSpelling pairs a value with its JSON text, unless that is canonical, so that 1 and 1.0 differ. Otherwise the text of a
+// minimum would depend on rows that were retracted.
 func withSpelling(v value.Value) value.Value {
 	if value.Identical(v, Normalize(v)) {
 		return value.Array(v)
@@ -64,12 +65,12 @@ func (t *total) append(cell []byte) []byte {
 
 func (t *total) decode(d *decoder) {
 	if !t.numbers.Kind.Invertible() {
-		t.extreme = value.Lazy(d.text())
+		t.extreme = value.Lazy(d.readBytes())
 		return
 	}
-	t.nonNumbers = d.number()
+	t.nonNumbers = d.readVarint()
 	var err error
 	if d.rest, err = t.numbers.Decode(d.rest); err != nil {
-		d.damaged()
+		d.markDamaged()
 	}
 }

@@ -20,21 +20,22 @@ type host struct {
 	store   rows.Store      // for subqueries; nil before the first
 	ctx     context.Context // of the step
 	turn    rows.Turn
-	endTurn func(charged time.Duration)
-	charged time.Duration // by subqueries, during the turn
-	yields  int           // during the turn
+	release func(charged time.Duration)
+	charged time.Duration // the CPU time that subqueries have charged during this turn
+	yields  int           // calls of Yield during this turn
 }
 
-func (h *host) begin(ctx context.Context) {
+func (h *host) acquireTurn(ctx context.Context) {
 	h.ctx, h.charged, h.yields = ctx, 0, 0
-	h.turn, h.endTurn = h.runner.env.Turn(ctx)
+	h.turn, h.release = h.runner.env.Turn(ctx)
 }
 
-func (h *host) end() { h.endTurn(h.charged) }
+func (h *host) releaseTurn() { h.release(h.charged) }
 
+// commitPart commits the output so far in the middle of a step, without holding the CPU slot.
 func (h *host) commitPart(p Progress) error {
-	h.end()
-	defer h.begin(h.ctx)
+	h.releaseTurn()
+	defer h.acquireTurn(h.ctx)
 	return h.runner.sink.Commit(h.ctx, p)
 }
 
@@ -42,13 +43,13 @@ func (h *host) Yield() error {
 	r := h.runner
 	switch h.yields++; {
 	case r.table.Bytes() > r.table.stored.core.Streams().Tables().MaxBytes():
-		return ErrNoRoom
-	case r.fillsParts(2):
+		return ErrStateTooLarge
+	case r.isPartLimitReached(2):
 		return h.commitPart(Progress{Read: r.progress.Read})
 	case h.yields == yieldsPerTurn:
 		r.table.Release()
-		h.end()
-		h.begin(h.ctx)
+		h.releaseTurn()
+		h.acquireTurn(h.ctx)
 	}
 	return h.ctx.Err()
 }

@@ -24,8 +24,8 @@ import (
 
 // A step ends with the transaction in which it reaches one of these limits.
 const (
-	stepDocuments = 1000
-	stepBytes     = 4 << 20
+	maxStepDocuments = 1000
+	maxStepBytes     = 4 << 20
 )
 
 // A step whose uncommitted output reaches one of these limits commits it as a part, before the next document. At twice the limit
@@ -38,15 +38,16 @@ const (
 var (
 	// ErrRebuild says that the circuit has to be rebuilt, from an empty table.
 	ErrRebuild = errors.New("the changes of a collection cannot be followed any further")
-	// ErrNoRoom says that the table has reached its limit.
-	ErrNoRoom = errors.New("its state is larger than the limit for a state table")
+	// ErrStateTooLarge means that the state table has exceeded its size limit.
+	ErrStateTooLarge = errors.New("its state is larger than the limit for a state table")
 )
 
 // Env has the rights and resources that a circuit runs with.
 type Env struct {
-	// Show returns what the query may see of a document, or false for nothing. Nil shows everything.
+	// Show applies the caller's row and field permissions: it returns the visible part of a document, or false to hide it. If it is
+	// nil, everything is visible.
 	Show func(collection string, document value.Value) (value.Value, bool)
-	// Turn waits for a share of the processor, which the tenant pays for.
+	// Turn waits for a CPU slot, whose time is charged to the tenant.
 	Turn func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
 	// Engine runs subqueries over arrays. Area identifies the fabric in it.
 	Engine *query.Engine
@@ -56,24 +57,24 @@ type Env struct {
 // Sink keeps the result of a circuit.
 type Sink interface {
 	circuit.Output
-	// Pending returns how much of the result waits for Commit.
+	// Pending returns the size of the uncommitted output.
 	Pending() (rows, bytes int)
 	// Commit ends a step, or a part of one. It must commit at least one cell unless the progress is exact.
 	Commit(ctx context.Context, p Progress) error
 }
 
-// Progress says what the cells of a circuit include. The zero value begins a build.
+// Progress is the checkpoint that is committed with a circuit's state. The zero value begins a build.
 type Progress struct {
 	Position string `json:"position"` // in the log; empty if the cells have a part of a document's changes, and cannot be resumed
-	Scanned  int    `json:"scanned"`  // how many collections the build has finished
-	After    string `json:"after"`    // the last key that it has read of the next one
-	Read     int64  `json:"read"`     // how many documents it has read
-	Exact    bool   `json:"exact"`
+	Scanned  int    `json:"scanned"`  // how many collections the build has scanned completely
+	After    string `json:"after"`    // the last scanned key of the current collection
+	Read     int64  `json:"read"`     // how many documents the build has scanned
+	Exact    bool   `json:"exact"`    // the result is consistent; see the package comment
 }
 
 // Runner runs one circuit. It belongs to one goroutine at a time, and must not be used after an error.
 type Runner struct {
-	Feed *fabric.Feed // for waiting; only the runner polls it
+	Feed *fabric.Feed // callers may wait on it, but only the runner polls it
 
 	env      Env
 	fabric   *fabric.Fabric
@@ -83,11 +84,11 @@ type Runner struct {
 	circuit  *circuit.Circuit
 	host     *host
 	progress Progress
-	exactAt  uint64 // all that earlier steps have read ahead is in commit groups up to this one
+	exactAt  uint64 // the commit group that the feed must reach to cover all that earlier steps have read ahead
 
 	// The current step.
 	documents, bytes int
-	ahead            bool // it has read ahead of its position, or omitted a change that a later one supersedes
+	readAhead        bool // it has read ahead of its position, or omitted a change that a later one supersedes
 }
 
 // New returns a runner that continues from the progress that was committed with the table.
@@ -113,7 +114,7 @@ func New(env Env, plan *circuit.Plan, table *Table, sink Sink, from Progress) (*
 }
 
 // CheckSources returns why the changes of a plan's collections cannot be followed, or "". A missing collection counts as empty.
-func CheckSources(f *fabric.Fabric, plan *circuit.Plan) (because string) {
+func CheckSources(f *fabric.Fabric, plan *circuit.Plan) (reason string) {
 	for _, name := range plan.Collections {
 		if coll, exists := f.Collection(name); exists && !coll.HoldsDocuments() {
 			return name + " holds no documents"
@@ -141,10 +142,10 @@ func (r *Runner) Exact() bool { return r.progress.Exact }
 // Step applies the next transactions and the next documents of a build. It reports whether nothing is left to do.
 func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 	defer r.table.Release()
-	r.documents, r.bytes, r.ahead, r.progress.Exact = 0, 0, false, false
-	r.host.begin(ctx)
+	r.documents, r.bytes, r.readAhead, r.progress.Exact = 0, 0, false, false
+	r.host.acquireTurn(ctx)
 	drained, err := r.compute()
-	r.host.end()
+	r.host.releaseTurn()
 	switch {
 	case r.table.Err() != nil: // other errors may follow from this one
 		return false, r.table.Err()
@@ -153,11 +154,11 @@ func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 	case err != nil:
 		return false, err
 	}
-	r.progress.Exact = !r.ahead && r.Feed.Read() >= r.exactAt
+	r.progress.Exact = !r.readAhead && r.Feed.LastOrder() >= r.exactAt
 	if err := r.sink.Commit(ctx, r.progress); err != nil {
 		return false, err
 	}
-	if r.ahead { // all that the step has seen was committed before its cells, so it is in the log by now
+	if r.readAhead { // all that the step has seen was committed before its cells, so it is in the log by now
 		r.exactAt = r.fabric.NewestOrder()
 	}
 	return drained && r.progress.Exact, nil
@@ -172,7 +173,7 @@ func (r *Runner) compute() (drained bool, err error) {
 	if CheckSources(r.fabric, r.plan) != "" {
 		return false, ErrRebuild
 	}
-	if drained, err = r.follow(); err != nil {
+	if drained, err = r.applyFeed(); err != nil {
 		return false, err
 	}
 	if r.progress.Scanned < len(r.plan.Collections) {
@@ -183,15 +184,15 @@ func (r *Runner) compute() (drained bool, err error) {
 	return drained, r.circuit.Flush()
 }
 
-// follow applies whole transactions from the feed.
-func (r *Runner) follow() (drained bool, err error) {
-	for r.documents < stepDocuments && r.bytes < stepBytes && !r.table.Full() {
+// applyFeed applies whole transactions from the feed.
+func (r *Runner) applyFeed() (drained bool, err error) {
+	for r.documents < maxStepDocuments && r.bytes < maxStepBytes && !r.table.Full() {
 		m, found, err := r.Feed.Poll()
 		if err != nil {
 			return false, err
 		}
 		if !found {
-			r.progress.Position = r.Feed.Place().String()
+			r.progress.Position = r.Feed.ResumeToken().String()
 			return true, nil
 		}
 		for i := range m.Changes {
@@ -210,16 +211,16 @@ func (r *Runner) apply(change *fabric.FeedChange) error {
 	case change.Type == "drop" || change.Type == "points":
 		return ErrRebuild
 	case change.Type == "write" && text == nil: // a later message has the text
-		r.ahead = true
+		r.readAhead = true
 		return nil
-	case text != nil && r.expired(change.Collection, text):
+	case text != nil && r.isExpired(change.Collection, text):
 		text = nil
 	}
 	return r.set(change.Collection, change.Key, text)
 }
 
-// expired reports whether a document has expired. The feed reports no expiry for a document that had expired before it replicated here.
-func (r *Runner) expired(collection string, text []byte) bool {
+// isExpired reports whether a document has expired. The feed reports no expiry for a document that had expired before it replicated here.
+func (r *Runner) isExpired(collection string, text []byte) bool {
 	coll, ok := r.fabric.Collection(collection)
 	if !ok || !coll.Expiring() {
 		return false
@@ -236,7 +237,7 @@ func (r *Runner) scan(collection string) error {
 	size, more, p := 0, false, &r.progress
 	view := r.fabric.View()
 	err := view.Each(collection, p.After, false, func(d fabric.Document) bool {
-		if more = len(keys) == stepDocuments || size > stepBytes; !more {
+		if more = len(keys) == maxStepDocuments || size > maxStepBytes; !more {
 			keys, texts, size = append(keys, d.Key), append(texts, d.AppendServed(nil)), size+len(d.Text)
 		}
 		return !more
@@ -245,7 +246,7 @@ func (r *Runner) scan(collection string) error {
 	if err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound {
 		return err
 	}
-	r.ahead = true
+	r.readAhead = true
 	for i, key := range keys {
 		if err := r.set(collection, key, texts[i]); err != nil {
 			return err
@@ -260,7 +261,7 @@ func (r *Runner) scan(collection string) error {
 
 // set passes a document to the circuit, or with a nil text its removal.
 func (r *Runner) set(collection, key string, text []byte) error {
-	if r.fillsParts(1) { // a restart replays the whole transaction, which is harmless because Circuit.Set is idempotent
+	if r.isPartLimitReached(1) { // a restart replays the whole transaction, which is harmless because Circuit.Set is idempotent
 		if err := r.circuit.Flush(); err != nil {
 			return err
 		}
@@ -269,11 +270,11 @@ func (r *Runner) set(collection, key string, text []byte) error {
 		}
 	}
 	r.documents, r.bytes = r.documents+1, r.bytes+len(text)
-	return r.circuit.Set(collection, key, r.visible(collection, text))
+	return r.circuit.Set(collection, key, r.visiblePart(collection, text))
 }
 
-// visible returns a document as the query sees it, or null.
-func (r *Runner) visible(collection string, text []byte) value.Value {
+// visiblePart returns a document as the query sees it, or null.
+func (r *Runner) visiblePart(collection string, text []byte) value.Value {
 	if text == nil {
 		return value.Null()
 	}
@@ -286,8 +287,8 @@ func (r *Runner) visible(collection string, text []byte) value.Value {
 	return value.Null()
 }
 
-// fillsParts reports whether the uncommitted changes fill a number of parts.
-func (r *Runner) fillsParts(parts int) bool {
+// isPartLimitReached reports whether the uncommitted changes have reached factor times PartRows or PartBytes.
+func (r *Runner) isPartLimitReached(factor int) bool {
 	count, bytes := r.sink.Pending()
-	return count >= parts*PartRows || bytes+r.table.DirtyBytes() >= parts*PartBytes
+	return count >= factor*PartRows || bytes+r.table.DirtyBytes() >= factor*PartBytes
 }

@@ -36,7 +36,7 @@ func DropTable(ctx context.Context, f *fabric.Fabric, id fabric.TableID) error {
 // Core returns the core that the table was opened in.
 func (t *Table) Core() *fabric.Core { return t.stored.core }
 
-// Err returns why the cells that were read cannot be trusted, or nil.
+// Err returns an error that invalidates earlier reads of the table, or nil. It is ErrRebuild if the fabric has installed a snapshot.
 func (t *Table) Err() error {
 	if t.stored.core != t.stored.fabric.Core() {
 		return ErrRebuild

@@ -16,13 +16,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cursor records the last batch that a region has sent. It holds none of the region's data.
+// Cursor records the last batch that a region has sent to its parent fabric, which stores it. It holds none of the region's data.
 type Cursor struct {
 	Version int          `json:"version"`
-	Keys    []string     `json:"keys"`              // of the rows in the outbox
+	Keys    []string     `json:"keys"`              // the outbox keys of the batch's rows
 	Read    string       `json:"read"`              // the region's version vector at which they were read; it includes the removal of all earlier batches
 	Refused errcode.Code `json:"refused,omitempty"` // why the only row of the batch was not written
-	Sender  string       `json:"sender"`            // a location
+	Sender  string       `json:"sender"`            // the location that sent the batch
 }
 
 // Position is a cursor with its revision, which is empty before the first batch.
@@ -38,7 +38,7 @@ type Batch struct {
 	Rows       []Row
 }
 
-// readPosition also returns the commit that has written the cursor.
+// readPosition returns a region's cursor from the parent, and the commit that wrote it.
 func readPosition(ctx context.Context, parent *fabric.Fabric, id string) (p Position, commit clock.Vector, err error) {
 	if _, exists := parent.Collection(reserved.ExportCursors); !exists {
 		return p, nil, nil
@@ -66,7 +66,7 @@ func Receive(ctx context.Context, parent *fabric.Fabric, b *Batch, awaitCopy fun
 }
 
 func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
-	doc, _, err := document(b.Cursor)
+	doc, _, err := encodeDocument(b.Cursor)
 	if err := cmp.Or(err, reserved.Ensure(ctx, parent, reserved.ExportCursors)); err != nil {
 		return err
 	}
@@ -97,8 +97,8 @@ func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
 	return err
 }
 
-// key keeps the rows of different regions from replacing each other.
-func (b *Batch) key(key string) string {
+// qualifyKey prefixes a key with the region's name, so that rows of different regions cannot replace each other.
+func (b *Batch) qualifyKey(key string) string {
 	if key == "" || strings.HasPrefix(key, b.Region+":") {
 		return key
 	}
@@ -108,7 +108,7 @@ func (b *Batch) key(key string) string {
 func (b *Batch) write(r *Row) fabric.Write {
 	doc := value.Lazy([]byte(r.Value))
 	if key, _ := doc.Get("_key"); key.Kind() == value.KindString {
-		doc = doc.With("_key", value.String(b.key(key.Str())))
+		doc = doc.With("_key", value.String(b.qualifyKey(key.Str())))
 	}
 	w := fabric.NewWrite(fabric.Upsert, r.Target, "", doc)
 	w.Depth = r.Depth
@@ -118,7 +118,7 @@ func (b *Batch) write(r *Row) fabric.Write {
 func (b *Batch) message(parent *fabric.Fabric, r *Row) codec.Message {
 	key := r.Key
 	if coll, ok := parent.Collection(r.Target); ok && coll.Stream != nil && coll.Stream.Compact != 0 {
-		key = b.key(key)
+		key = b.qualifyKey(key)
 	}
 	properties := value.Lazy([]byte(cmp.Or(r.Properties, "{}"))).With(RegionProperty, value.String(b.Region))
 	return codec.Message{Key: []byte(key), EventTime: r.EventTime, Due: r.Due, Properties: value.AppendJSON(nil, consumer.WithDepth(properties, r.Depth)), Payload: []byte(r.Value), JSON: true}

@@ -31,8 +31,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// version is that of the stored rows and cursors.
-const version = 1
+// formatVersion is the version of the stored rows and cursors.
+const formatVersion = 1
 
 // RegionProperty is the property of an exported message that names its region.
 const RegionProperty = "selvedge-region"
@@ -54,13 +54,13 @@ func ownerOf(key string) (o Owner) {
 	return o
 }
 
-// Content is what a policy needs to know about rows. The zero value stands for any data.
+// Content classifies rows for a region's export policy. The zero value stands for arbitrary data.
 type Content struct {
 	Totals bool     `json:"totals,omitempty"` // they are only counts, sums and averages
 	Groups []string `json:"groups,omitempty"` // the fields by which those are grouped, each as "collection.field"
 }
 
-// Check fails if the policy of a region keeps such rows from a global target.
+// Check returns an error if the policy of r forbids exporting such rows to target, a global collection or stream.
 func (c Content) Check(r region.Region, target string) error {
 	var advice string
 	private := slices.IndexFunc(c.Groups, func(field string) bool { return !slices.Contains(r.Public, field) })
@@ -117,8 +117,8 @@ const faultMargin = 2 << 10
 
 // Add returns the write that stores a row.
 func (q *Queue) Add(r Row) (fabric.Write, error) {
-	r.Version = version
-	doc, size, err := document(r)
+	r.Version = formatVersion
+	doc, size, err := encodeDocument(r)
 	if size > q.maxBytes {
 		err = errcode.Fail(errcode.DocumentTooLarge, "the row for %s takes %d bytes in the outbox, at most %d are allowed", errcode.Quote(r.Target), size, q.maxBytes)
 	}
@@ -126,7 +126,7 @@ func (q *Queue) Add(r Row) (fabric.Write, error) {
 	return fabric.NewWrite(fabric.Insert, reserved.Exports, fmt.Sprintf("%s%08x", q.prefix, q.count), doc), err
 }
 
-func document(content any) (doc value.Value, size int, err error) {
+func encodeDocument(content any) (doc value.Value, size int, err error) {
 	text, err := json.Marshal(content)
 	if err == nil {
 		doc, err = value.Parse(text, value.Limits{Bytes: len(text)})
@@ -137,8 +137,8 @@ func document(content any) (doc value.Value, size int, err error) {
 // decode reads a stored row or cursor.
 func decode(d *fabric.Document, into any) error {
 	stored, _ := value.Lazy(d.Text).Get("version")
-	if n, _ := stored.Int64(); n != version {
-		return errcode.Fail(errcode.UpgradeNeeded, "%s has version %d, and this location reads version %d: upgrade it", d.Collection, n, version)
+	if n, _ := stored.Int64(); n != formatVersion {
+		return errcode.Fail(errcode.UpgradeNeeded, "%s has version %d, and this location reads version %d: upgrade it", d.Collection, n, formatVersion)
 	}
 	return json.Unmarshal(d.Text, into)
 }

@@ -29,7 +29,7 @@ const (
 	takeoverDelay = 10 * time.Second // how long rows may wait for the last sender before another member sends them
 )
 
-// Sender empties the outbox of a region. Each member runs one.
+// Sender delivers the outbox of a region to the parent fabric. Each location of the region runs one.
 type Sender struct {
 	Fabric    *fabric.Fabric
 	ID        string // of the region's fabric; a region that is created again has another
@@ -40,11 +40,11 @@ type Sender struct {
 	Send      func(context.Context, *Batch) (Position, error) // calls Receive
 	AwaitCopy func(context.Context, clock.Vector) error       // waits until a second member has commits of the region
 
-	failure  atomic.Pointer[error] // of the last step
-	halvings int                   // of maxBatchRows, to find a row that the parent refuses
-	last     Owner                 // of the last batch, so that owners take turns
-	waitedOn string                // the revision of the cursor that this member waits to see replaced
-	deadline time.Duration         // monotonic time at which it takes over; 0 while it does not wait
+	lastErr     atomic.Pointer[error] // of the last step
+	halvings    int                   // how often the batch size is halved, to isolate a row that the parent refuses
+	lastOwner   Owner                 // of the last batch; owners are served round-robin
+	observedRev string                // the cursor's revision when takeoverAt was set
+	takeoverAt  time.Duration         // monotonic time at which this member sends if the cursor has not moved; 0 if it is not waiting
 }
 
 // Run sends rows until the context ends.
@@ -55,14 +55,14 @@ func (s *Sender) Run(ctx context.Context) {
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		sent, err := s.Step(ctx)
-		if s.failure.Store(&err); err != nil {
+		if s.lastErr.Store(&err); err != nil {
 			_ = env.Sleep(ctx, s.Clock, pollInterval) // the loop checks the context
 		}
 		if sent || err != nil {
 			continue
 		}
 		timer.Stop()
-		if _, pending, _ := s.first(""); pending {
+		if _, pending, _ := s.firstRowAfter(""); pending {
 			timer.Reset(pollInterval)
 		}
 		select {
@@ -73,23 +73,23 @@ func (s *Sender) Run(ctx context.Context) {
 	}
 }
 
-// Blocked returns why the rows of an owner wait, or nil.
+// Blocked returns the error that keeps an owner's rows in the outbox, or nil.
 func (s *Sender) Blocked(owner Owner) error {
-	d, found, err := s.first(owner.prefix())
+	d, found, err := s.firstRowAfter(owner.prefix())
 	if !found || ownerOf(d.Key) != owner {
 		return err
 	}
-	if _, err := s.admit(&d, s.Region()); err != nil {
+	if _, err := s.decodeSendable(&d, s.Region()); err != nil {
 		return err
 	}
-	if failure := s.failure.Load(); failure != nil {
+	if failure := s.lastErr.Load(); failure != nil {
 		return *failure
 	}
 	return nil
 }
 
-// first returns the first row after a key.
-func (s *Sender) first(after string) (first fabric.Document, found bool, err error) {
+// firstRowAfter returns the first row after a key.
+func (s *Sender) firstRowAfter(after string) (first fabric.Document, found bool, err error) {
 	v := s.Fabric.View()
 	defer closeView(v)
 	if _, exists := v.Collection(reserved.Exports); !exists {
@@ -103,9 +103,9 @@ func (s *Sender) first(after string) (first fabric.Document, found bool, err err
 	return first, found, err
 }
 
-// admit decodes a row, and fails if it has to wait.
-func (s *Sender) admit(d *fabric.Document, policy region.Region) (r Row, err error) {
-	parent, err := scope.Definitions(s.Fabric)
+// decodeSendable decodes a row. It fails if the row cannot be sent now, because its target is missing or the policy forbids it.
+func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row, err error) {
+	parent, err := scope.DefiningFabric(s.Fabric)
 	if err := cmp.Or(err, decode(d, &r)); err != nil {
 		return r, err
 	}
@@ -119,49 +119,49 @@ func (s *Sender) admit(d *fabric.Document, policy region.Region) (r Row, err err
 func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	head, err := s.next(ctx)
+	head, err := s.nextHead(ctx)
 	if err != nil || head == nil {
-		s.deadline = 0
+		s.takeoverAt = 0
 		return false, err
 	}
-	if due, err := s.due(ctx, head); !due {
+	if due, err := s.shouldSend(ctx, head); !due {
 		return false, err
 	}
 	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID}
 	core := s.Fabric.Core()
 	previous, err := s.Send(ctx, b)
 	if err == nil {
-		err = s.remove(ctx, &previous.Cursor)
+		err = s.removeSent(ctx, &previous.Cursor)
 	}
 	if err != nil {
 		return false, err
 	}
-	s.last, b.Rev = ownerOf(head.Key), previous.Rev
-	read, err := s.fill(b, s.last)
+	s.lastOwner, b.Rev = ownerOf(head.Key), previous.Rev
+	read, err := s.fillBatch(b, s.lastOwner)
 	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core { // a snapshot may have undone the removal
 		return err == nil, err
 	}
 	if err := cmp.Or(s.Fabric.Await(ctx, read), s.AwaitCopy(ctx, read)); err != nil {
 		return false, err
 	}
-	return true, s.send(ctx, b)
+	return true, s.sendBatch(ctx, b)
 }
 
-// next returns the first row of the owner whose turn it is, or nil if no row may leave.
-func (s *Sender) next(ctx context.Context) (head *fabric.Document, err error) {
+// nextHead returns the oldest row of the next owner in round-robin order that is not blocked, or nil if there is none.
+func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error) {
 	for after := ""; ; {
-		d, found, err := s.first(after)
+		d, found, err := s.firstRowAfter(after)
 		if err != nil || !found {
 			return head, err
 		}
 		owner := ownerOf(d.Key)
 		after = owner.prefix() + "~"
-		switch _, held := s.admit(&d, s.Region()); {
-		case held != nil:
-			if err := s.failOrphans(ctx, owner); err != nil {
+		switch _, blockedErr := s.decodeSendable(&d, s.Region()); {
+		case blockedErr != nil:
+			if err := s.deadLetterOrphans(ctx, owner); err != nil {
 				return nil, err
 			}
-		case owner.prefix() > s.last.prefix():
+		case owner.prefix() > s.lastOwner.prefix():
 			return &d, nil
 		case head == nil:
 			head = &d
@@ -169,9 +169,9 @@ func (s *Sender) next(ctx context.Context) (head *fabric.Document, err error) {
 	}
 }
 
-// failOrphans turns some waiting rows of a dropped owner into faults. A row can arrive before the definition of its owner,
+// deadLetterOrphans turns some waiting rows of a dropped owner into faults. A row can arrive before the definition of its owner,
 // so a location takes only its own rows, and those of locations that have left or were evicted.
-func (s *Sender) failOrphans(ctx context.Context, owner Owner) error {
+func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
 	v := s.Fabric.View()
 	defer closeView(v)
 	if exists, err := s.Exists(owner); exists || err != nil {
@@ -192,12 +192,12 @@ func (s *Sender) failOrphans(ctx context.Context, owner Owner) error {
 	if err != nil || len(keys) == 0 {
 		return err
 	}
-	return s.fail(ctx, v, keys, "the row could not leave the region, and its "+owner.Kind+" was dropped")
+	return s.deadLetter(ctx, v, keys, "the row could not leave the region, and its "+owner.Kind+" was dropped")
 }
 
-// due reports whether this member should send. The last sender has priority, or else ownership of the cursor would move with each batch.
-func (s *Sender) due(ctx context.Context, head *fabric.Document) (bool, error) {
-	parent, err := scope.Definitions(s.Fabric)
+// shouldSend reports whether this member should send. The last sender has priority, or else ownership of the cursor would move with each batch.
+func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, error) {
+	parent, err := scope.DefiningFabric(s.Fabric)
 	if err != nil {
 		return false, err
 	}
@@ -206,21 +206,21 @@ func (s *Sender) due(ctx context.Context, head *fabric.Document) (bool, error) {
 		return false, err
 	}
 	now := s.Clock.Monotonic()
-	if s.deadline == 0 || s.waitedOn != p.Rev {
-		s.waitedOn, s.deadline = p.Rev, now+takeoverDelay
+	if s.takeoverAt == 0 || s.observedRev != p.Rev {
+		s.observedRev, s.takeoverAt = p.Rev, now+takeoverDelay
 	}
 	self, _ := s.Fabric.Membership()
-	return p.Cursor.Sender == s.Location || p.Rev == "" && head.Stamp.Origin == self || now >= s.deadline, nil
+	return p.Cursor.Sender == s.Location || p.Rev == "" && head.Stamp.Origin == self || now >= s.takeoverAt, nil
 }
 
-// fill adds the next rows of an owner to a batch, and returns the vector at which it has read them.
-func (s *Sender) fill(b *Batch, owner Owner) (clock.Vector, error) {
+// fillBatch adds the next rows of an owner to a batch, and returns the vector at which it has read them.
+func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
 	v, policy, size := s.Fabric.View(), s.Region(), 0
 	defer closeView(v)
-	b.Cursor = Cursor{Version: version, Read: v.Vector().String(), Sender: s.Location}
+	b.Cursor = Cursor{Version: formatVersion, Read: v.Vector().String(), Sender: s.Location}
 	return v.Vector(), v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
-		r, held := s.admit(&d, policy)
-		if held != nil || ownerOf(d.Key) != owner {
+		r, blockedErr := s.decodeSendable(&d, policy)
+		if blockedErr != nil || ownerOf(d.Key) != owner {
 			return false
 		}
 		b.Rows, b.Cursor.Keys, size = append(b.Rows, r), append(b.Cursor.Keys, strings.Clone(d.Key)), size+len(d.Text)
@@ -228,8 +228,8 @@ func (s *Sender) fill(b *Batch, owner Owner) (clock.Vector, error) {
 	})
 }
 
-// send commits a batch, or the part of it before a row that the parent refuses.
-func (s *Sender) send(ctx context.Context, b *Batch) error {
+// sendBatch commits a batch, or the part of it before a row that the parent refuses.
+func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 	s.halvings = max(0, s.halvings-1)
 	for {
 		policy := s.Region() // it may have changed during the wait for a copy
@@ -241,7 +241,7 @@ func (s *Sender) send(ctx context.Context, b *Batch) error {
 		p, err := s.Send(ctx, b)
 		switch half := len(b.Rows) / 2; {
 		case err == nil:
-			return s.remove(ctx, &p.Cursor)
+			return s.removeSent(ctx, &p.Cursor)
 		case len(b.Rows) == 0 || ctx.Err() != nil || !causedByRow(err):
 			return err
 		case half == 0:
@@ -252,8 +252,8 @@ func (s *Sender) send(ctx context.Context, b *Batch) error {
 	}
 }
 
-// remove takes the rows of a committed batch out of the outbox. It first waits for the commits that the batch's sender had applied.
-func (s *Sender) remove(ctx context.Context, c *Cursor) error {
+// removeSent takes the rows of a committed batch out of the outbox. It first waits for the commits that the batch's sender had applied.
+func (s *Sender) removeSent(ctx context.Context, c *Cursor) error {
 	if len(c.Keys) == 0 {
 		return nil
 	}
@@ -267,7 +267,7 @@ func (s *Sender) remove(ctx context.Context, c *Cursor) error {
 	for _, key := range c.Keys {
 		_, found, err := v.Get(reserved.Exports, key)
 		if found && c.Refused != "" {
-			return s.fail(ctx, v, c.Keys, "the global collection refuses the row: "+string(c.Refused))
+			return s.deadLetter(ctx, v, c.Keys, "the global collection refuses the row: "+string(c.Refused))
 		}
 		if err != nil {
 			return err
@@ -288,8 +288,8 @@ func removal(key string) fabric.Write {
 	return w
 }
 
-// fail moves rows of one owner from the outbox to its stream of faults.
-func (s *Sender) fail(ctx context.Context, v *fabric.View, keys []string, reason string) error {
+// deadLetter moves rows of one owner from the outbox to its stream of faults.
+func (s *Sender) deadLetter(ctx context.Context, v *fabric.View, keys []string, reason string) error {
 	owner := ownerOf(keys[0])
 	name := owner.Name + "-faults"
 	var t fabric.Transaction

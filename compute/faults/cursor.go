@@ -15,9 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// cursors holds a document {retried: "ID ID"} for each owner, beside the documents of schedules and timers. The keys cannot collide,
-// because no function has an empty name.
-const cursors = reserved.Schedules
+// cursorCollection holds a document {retried: "ID ID"} for each function or pipeline, beside the documents of schedules and
+// timers. The keys cannot collide, because no function has an empty name.
+const cursorCollection = reserved.Schedules
 
 func cursorKey(o *Owner) string { return ":faults:" + string(o.Kind) + ":" + o.Name }
 
@@ -58,16 +58,16 @@ func (c cursor) write(o *Owner) fabric.Write {
 		ids = append(ids, fmt.Sprint(p.stamp.String(), "-", p.index))
 	}
 	slices.Sort(ids)
-	return fabric.NewWrite(fabric.Upsert, cursors, cursorKey(o), value.Object(value.Member{Name: "retried", Value: value.String(strings.Join(ids, " "))}))
+	return fabric.NewWrite(fabric.Upsert, cursorCollection, cursorKey(o), value.Object(value.Member{Name: "retried", Value: value.String(strings.Join(ids, " "))}))
 }
 
 // readCursor also returns the revision of the document, which is empty if there is none.
 func readCursor(v *fabric.View, o *Owner) (c cursor, rev string, err error) {
 	c = cursor{}
-	if _, exists := v.Collection(cursors); !exists {
+	if _, exists := v.Collection(cursorCollection); !exists {
 		return c, "", nil
 	}
-	d, found, err := v.Get(cursors, cursorKey(o))
+	d, found, err := v.Get(cursorCollection, cursorKey(o))
 	if err != nil || !found {
 		return c, "", err
 	}
@@ -91,5 +91,5 @@ func ensureCursors(ctx context.Context, f *fabric.Fabric) error {
 	if feature.Lacks(f.FeatureLevel(), feature.Webhooks) { // a location with an older version would send a retried request under a new idempotency key
 		return f.Require(ctx, feature.Webhooks)
 	}
-	return reserved.Ensure(ctx, f, cursors)
+	return reserved.Ensure(ctx, f, cursorCollection)
 }

@@ -73,18 +73,18 @@ type Range struct {
 
 // A call of Retry ends at either limit, so that its caller can report progress.
 const (
-	maxPerCall  = 1000
-	timePerCall = 2 * time.Second
+	maxFaultsPerCall = 1000
+	maxTimePerCall   = 2 * time.Second
 )
 
 // Retry retries the oldest faults that no location has retried.
 func Retry(ctx context.Context, env compute.Env, owner Owner, bounds Range) (Result, error) {
-	r := &run{env: env, owner: owner, since: bounds.Since, passed: cursor{}}
+	r := &retrier{env: env, owner: owner, since: bounds.Since, visited: cursor{}}
 	if _, exists := env.Fabric.Collection(owner.Faults); !exists {
 		return Result{}, nil
 	}
 	defer deadline.Suspend(ctx)() // each transaction has the time limit of a triggered call
-	page, err := r.read(bounds.Until)
+	page, err := r.readPage(bounds.Until)
 	if err == nil && len(page.faults) > 0 {
 		err = r.retryPage(ctx, &page)
 	}
@@ -97,38 +97,38 @@ func Retry(ctx context.Context, env compute.Env, owner Owner, bounds Range) (Res
 	return r.result, nil
 }
 
-// run is one call of Retry.
-type run struct {
-	env    compute.Env
-	owner  Owner
-	since  int64
-	passed cursor // the faults that this call has visited, including skipped ones; the next transaction stores it
-	result Result
+// retrier is the state of one call of Retry.
+type retrier struct {
+	env     compute.Env
+	owner   Owner
+	since   int64
+	visited cursor // the faults that this call has visited, including skipped ones; the next transaction stores it
+	result  Result
 }
 
-func (r *run) retryPage(ctx context.Context, p *page) error {
+func (r *retrier) retryPage(ctx context.Context, p *page) error {
 	if err := ensureCursors(ctx, r.env.Fabric); err != nil {
 		return err
 	}
 	start := r.env.Clock.Monotonic()
 	for i := range p.faults {
-		if i > 0 && r.env.Clock.Monotonic()-start > timePerCall {
+		if i > 0 && r.env.Clock.Monotonic()-start > maxTimePerCall {
 			p.more = true
 			break
 		}
-		r.passed.add(&p.faults[i])
+		r.visited.add(&p.faults[i])
 		if err := r.retry(ctx, &p.faults[i]); err != nil {
 			return err
 		}
 	}
 	return r.env.DB.Transact(ctx, compute.TxOptions{}, func(_ context.Context, tx compute.Tx) error {
-		_, err := r.advance(tx, nil)
+		_, err := r.advanceCursor(tx, nil)
 		return err
 	})
 }
 
 // retry retries one fault and counts the outcome.
-func (r *run) retry(ctx context.Context, fault *delivery.Message) error {
+func (r *retrier) retry(ctx context.Context, fault *delivery.Message) error {
 	content := consumer.Content(fault.Payload, fault.JSON).Value
 	if name, _ := content.Get(string(r.owner.Kind)); name.Str() != r.owner.Name || fault.Stamp.Time.Millis() < r.owner.Since {
 		return nil // a function and a pipeline with the same name share the stream
@@ -167,7 +167,7 @@ func (r *run) retry(ctx context.Context, fault *delivery.Message) error {
 }
 
 // call calls the function with the message of a fault, and moves the cursor if it succeeds.
-func (r *run) call(ctx context.Context, fault *delivery.Message, source string, m *stream.LeasedMessage) error {
+func (r *retrier) call(ctx context.Context, fault *delivery.Message, source string, m *stream.LeasedMessage) error {
 	if !r.owner.Function.Action {
 		return r.commit(ctx, fault, r.owner.Function, func(ctx context.Context, tx compute.Tx) error { return r.owner.Call(ctx, tx, source, m) })
 	}
@@ -188,27 +188,27 @@ func (r *run) call(ctx context.Context, fault *delivery.Message, source string, 
 	return r.commit(ctx, fault, nil, func(context.Context, compute.Tx) error { return nil })
 }
 
-// publishFault replaces a fault whose retry has failed, unless another caller has retried it. A compute.Tx would drop the tag, so the write of
-// the cursor has its revision as a condition instead.
-func (r *run) publishFault(ctx context.Context, fault *delivery.Message, content value.Value) error {
+// publishFault publishes a new fault for one whose retry has failed, unless another caller has retried it. A compute.Tx would
+// drop delivery.Tag.Fault, so it commits with a compare-and-swap on the cursor's revision instead.
+func (r *retrier) publishFault(ctx context.Context, fault *delivery.Message, content value.Value) error {
 	next := []consumer.Message{{Key: string(fault.Key), Value: content, Depth: consumer.Depth(fault), Fault: true}}
-	var failed error
-	for tried := ""; ; {
+	var publishErr error
+	for triedRev := ""; ; {
 		v := r.env.Fabric.View()
 		stored, rev, err := readCursor(v, &r.owner)
 		_ = v.Close() // closing only releases memory
 		switch {
 		case err != nil || stored.covers(fault):
 			return err
-		case failed != nil && rev == tried: // the cause is not another caller
-			return failed
+		case publishErr != nil && rev == triedRev: // the cause is not another caller
+			return publishErr
 		}
-		stored.merge(r.passed)
+		stored.merge(r.visited)
 		w := stored.write(&r.owner)
-		if w.Op, w.IfRev, tried = fabric.Replace, rev, rev; rev == "" {
+		if w.Op, w.IfRev, triedRev = fabric.Replace, rev, rev; rev == "" {
 			w.Op = fabric.Insert
 		}
-		if failed = r.env.DB.PublishWith(ctx, []fabric.Write{w}, r.owner.Faults, next); failed == nil {
+		if publishErr = r.env.DB.PublishWith(ctx, []fabric.Write{w}, r.owner.Faults, next); publishErr == nil {
 			r.result.Failed++
 			return nil
 		}
@@ -217,29 +217,29 @@ func (r *run) publishFault(ctx context.Context, fault *delivery.Message, content
 
 // commit runs effect in the transaction that moves the cursor past a fault, and counts the retry. It does neither if another caller has
 // retried the fault.
-func (r *run) commit(ctx context.Context, fault *delivery.Message, as *function.Function, effect func(context.Context, compute.Tx) error) error {
-	var open bool
+func (r *retrier) commit(ctx context.Context, fault *delivery.Message, as *function.Function, effect func(context.Context, compute.Tx) error) error {
+	var unretried bool
 	err := r.env.DB.Transact(ctx, compute.TxOptions{As: as}, func(ctx context.Context, tx compute.Tx) (err error) {
-		if open, err = r.advance(tx, fault); err != nil || !open {
+		if unretried, err = r.advanceCursor(tx, fault); err != nil || !unretried {
 			return err
 		}
 		return effect(ctx, tx)
 	})
-	if err == nil && open {
+	if err == nil && unretried {
 		r.result.Retried++
 	}
 	return err
 }
 
-// advance adds the passed faults to the stored cursor. open reports that fault is not nil and has not been retried yet.
-func (r *run) advance(tx compute.Tx, fault *delivery.Message) (open bool, err error) {
+// advanceCursor merges r.visited into the stored cursor. unretried reports that fault is not nil and was not covered by that cursor before.
+func (r *retrier) advanceCursor(tx compute.Tx, fault *delivery.Message) (unretried bool, err error) {
 	stored, _, err := readCursor(tx.Storage().View(), &r.owner)
 	if err != nil {
 		return false, err
 	}
-	open = fault != nil && !stored.covers(fault)
-	if stored.merge(r.passed) {
+	unretried = fault != nil && !stored.covers(fault)
+	if stored.merge(r.visited) {
 		_, err = tx.Storage().Write(stored.write(&r.owner))
 	}
-	return open, err
+	return unretried, err
 }

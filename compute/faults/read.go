@@ -16,30 +16,30 @@ import (
 // maxPageBytes bounds the memory of a page.
 const maxPageBytes = 8 << 20
 
-// page is the oldest faults that the cursor does not cover.
+// page holds the oldest faults that have not been retried.
 type page struct {
 	faults []delivery.Message
-	until  string // the id of the last fault of the run
+	until  string // the id of the last fault to retry; see Result.Until
 	more   bool
 }
 
-// read reads a page of the faults up to the one with the id until, or up to the newest.
-func (r *run) read(until string) (page, error) {
+// readPage reads a page of the faults up to the one with the id until, or up to the newest.
+func (r *retrier) readPage(until string) (page, error) {
 	log, err := stream.OpenLog(r.env.Fabric, r.owner.Faults)
 	if err != nil {
 		return page{}, err
 	}
-	v, in, err := log.Open()
+	v, coll, err := log.Open()
 	if err != nil {
 		return page{}, err
 	}
 	defer func() { _ = v.Close() }()
 	if until == "" {
-		if _, until, err = stream.NewReader(log, v, in, stream.FromLatest); err != nil {
+		if _, until, err = stream.NewReader(log, v, coll, stream.FromLatest); err != nil {
 			return page{}, err
 		}
 	}
-	end, err := stream.Seek(v, in, until)
+	end, err := stream.Seek(v, coll, until)
 	if err != nil {
 		return page{}, err
 	}
@@ -48,7 +48,7 @@ func (r *run) read(until string) (page, error) {
 		return page{}, err
 	}
 	first := uint64(math.MaxUint64) // the first batch that can have an unretried fault; the timestamps are faster to read than the messages
-	err = v.EachStamp(in, func(stamp clock.Stamp, number uint64) bool {
+	err = v.EachStamp(coll, func(stamp clock.Stamp, number uint64) bool {
 		if !stamp.Less(retried[stamp.Origin].stamp) {
 			first = min(first, number)
 		}
@@ -57,7 +57,7 @@ func (r *run) read(until string) (page, error) {
 	if err != nil || first > end.Number {
 		return page{}, err
 	}
-	got, err := delivery.Scan{After: subscription.Before(first), MaxMessages: maxPerCall, MaxBytes: maxPageBytes, Exact: true,
+	got, err := delivery.Scan{After: subscription.Before(first), MaxMessages: maxFaultsPerCall, MaxBytes: maxPageBytes, Exact: true,
 		Wanted: func(m *delivery.Message) bool { return !end.Less(m.ID) && !retried.covers(m) }}.Run(log.Read, nil)
 	return page{faults: got.Messages, until: until, more: got.More}, err
 }
@@ -99,15 +99,15 @@ func messageOf(f *fabric.Fabric, event value.Value) (source string, m stream.Lea
 func storedMessage(f *fabric.Fabric, name string, stamp clock.Stamp, index uint32) (m delivery.Message, found bool, err error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()
-	in, ok := v.Collection(name)
-	if !ok || in.Stream == nil {
+	coll, ok := v.Collection(name)
+	if !ok || coll.Stream == nil {
 		return m, false, nil
 	}
-	number, ok, err := v.BatchOf(in, stamp)
+	number, ok, err := v.BatchOf(coll, stamp)
 	if err != nil || !ok {
 		return m, false, err
 	}
-	err = stream.EachBatch(v, in, number, number+1, func(_ uint64, batch []delivery.Message) bool {
+	err = stream.EachBatch(v, coll, number, number+1, func(_ uint64, batch []delivery.Message) bool {
 		if i := slices.IndexFunc(batch, func(m delivery.Message) bool { return m.ID.Index == index }); i >= 0 {
 			m, found = batch[i], true
 		}

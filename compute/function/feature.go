@@ -33,10 +33,11 @@ func HasExtendedSchedule(fab *fabric.Fabric) (found bool, err error) {
 	return found, err
 }
 
-// HasSignedRequests reports whether an active function of the fabric seems to need feature.Webhooks. A deployment does not declare that it
-// signs, so this searches the code of those with hosts and secrets for the option.
-func HasSignedRequests(in *fabric.Fabric) (bool, error) {
-	all, err := All(in)
+// HasSignedRequests reports whether an active function of the fabric seems to need feature.Webhooks. A deployment does not
+// declare that it signs requests, so this searches for the option "sign" in the code of the functions that have hosts and
+// secrets.
+func HasSignedRequests(fab *fabric.Fabric) (bool, error) {
+	all, err := All(fab)
 	if err != nil {
 		return false, err
 	}
@@ -45,8 +46,8 @@ func HasSignedRequests(in *fabric.Fabric) (bool, error) {
 		if len(all[i].Hosts) == 0 || len(all[i].Secrets) == 0 {
 			continue
 		}
-		code, err := all[i].Code(context.Background(), in)
-		if err != nil && !errors.Is(err, ErrVersion) { // the function may have been dropped since
+		code, err := all[i].Code(context.Background(), fab)
+		if err != nil && !errors.Is(err, ErrVersionNotFound) { // the function may have been dropped since
 			return false, err
 		}
 		if option.MatchString(code.Source) {

@@ -48,10 +48,10 @@ const (
 
 // Limits of functions.
 const (
-	SourceBytes  = 1 << 20
-	BundleBytes  = 3 << 20 // of bundled code, and of its source map
-	Versions     = 10      // versions kept per function
-	MaxFunctions = 1000
+	MaxSourceBytes = 1 << 20
+	MaxBundleBytes = 3 << 20 // of bundled code, and of its source map
+	MaxVersions    = 10      // versions kept per function
+	MaxFunctions   = 1000
 )
 
 // Function is a version of a function.
@@ -112,9 +112,9 @@ func (c *Code) document() value.Value {
 // Errors.
 var (
 	ErrNotFound         = errors.New("function not found")
-	ErrVersion          = errors.New("version not found")
+	ErrVersionNotFound  = errors.New("version not found")
 	ErrNoEarlierVersion = errors.New("there is no earlier version")
-	ErrFull             = fmt.Errorf("a fabric has at most %d functions", MaxFunctions)
+	ErrTooManyFunctions = fmt.Errorf("a fabric has at most %d functions", MaxFunctions)
 )
 
 // VersionID returns the version id, a hash of the code and the settings.
@@ -237,7 +237,7 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 		return nil, err
 	}
 	if len(all) >= MaxFunctions && !slices.ContainsFunc(all, func(existing Function) bool { return existing.Name == f.Name }) {
-		return nil, ErrFull
+		return nil, ErrTooManyFunctions
 	}
 	existing, err := History(fab, f.Name)
 	if err != nil && !errors.Is(err, ErrNotFound) {
@@ -247,7 +247,7 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 		f.Deployed = max(f.Deployed, existing[0].Deployed+1)
 	}
 	previous, err := Find(ctx, fab, f.Name)
-	if err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrVersion) {
+	if err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrVersionNotFound) {
 		return nil, err
 	}
 	t := fabric.Transaction{Writes: []fabric.Write{
@@ -259,14 +259,14 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.mapKey(), singleField("map", value.String(code.SourceMap))))
 	}
 	existing = slices.DeleteFunc(existing, func(old Function) bool { return old.Version == f.Version })
-	for _, old := range existing[min(len(existing), Versions-1):] {
-		t.Writes = append(t.Writes, remove(&old)...)
+	for _, old := range existing[min(len(existing), MaxVersions-1):] {
+		t.Writes = append(t.Writes, versionRemovals(&old)...)
 	}
 	receipt, err := fab.Commit(ctx, t)
 	return receipt.Vector, err
 }
 
-func remove(f *Function) []fabric.Write {
+func versionRemovals(f *Function) []fabric.Write {
 	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, codeCollection, f.Key(), value.Null()), fabric.NewWrite(fabric.Remove, Collection, f.Key(), value.Null())}
 	if f.MapDigest != "" {
 		writes = append(writes, fabric.NewWrite(fabric.Remove, codeCollection, f.mapKey(), value.Null()))
@@ -276,8 +276,8 @@ func remove(f *Function) []fabric.Write {
 
 // read returns a document. A missing collection counts as a missing document.
 func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (_ value.Value, _ bool, err error) {
-	if collection != Schedules { // a region has its own, for its timers
-		if fab, err = scope.Definitions(fab); err != nil {
+	if collection != Schedules { // a region has its own Schedules, for its timers; the other collections are the parent's
+		if fab, err = scope.DefiningFabric(fab); err != nil {
 			return value.Null(), false, err
 		}
 	}
@@ -324,7 +324,7 @@ func Version(ctx context.Context, fab *fabric.Fabric, name, version string) (Fun
 	key := name + ":" + version
 	doc, found, err := read(ctx, fab, Collection, key)
 	if err != nil || !found {
-		return Function{}, cmp.Or(err, ErrVersion)
+		return Function{}, cmp.Or(err, ErrVersionNotFound)
 	}
 	return decode(key, doc), nil
 }
@@ -333,7 +333,7 @@ func Version(ctx context.Context, fab *fabric.Fabric, name, version string) (Fun
 func (f *Function) Code(ctx context.Context, fab *fabric.Fabric) (c Code, err error) {
 	doc, found, err := read(ctx, fab, codeCollection, f.Key())
 	if err != nil || !found {
-		return c, cmp.Or(err, ErrVersion)
+		return c, cmp.Or(err, ErrVersionNotFound)
 	}
 	for name, target := range map[string]*string{"source": &c.Source, "written": &c.Written, "map": &c.Map} {
 		text, _ := doc.Get(name)
@@ -349,7 +349,7 @@ func (f *Function) Code(ctx context.Context, fab *fabric.Fabric) (c Code, err er
 
 // scan visits the documents of a collection of this package in the order of their keys.
 func scan(fab *fabric.Fabric, collection, after string, visit func(key string, doc value.Value) bool) error {
-	fab, err := scope.Definitions(fab)
+	fab, err := scope.DefiningFabric(fab)
 	if err != nil {
 		return err
 	}
@@ -407,7 +407,7 @@ func History(fab *fabric.Fabric, name string) ([]Function, error) {
 // RollBack rolls back to a version, or to the previous one if version is empty.
 func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now int64) (Function, clock.Vector, error) {
 	previous, err := Find(ctx, fab, name)
-	if err != nil && !errors.Is(err, ErrVersion) { // another location may have pruned the active version during a concurrent rollback
+	if err != nil && !errors.Is(err, ErrVersionNotFound) { // another location may have pruned the active version during a concurrent rollback
 		return previous, nil, err
 	}
 	all, err := History(fab, name)
@@ -422,7 +422,7 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 		return previous, nil, ErrNoEarlierVersion
 	}
 	if at < 0 || at >= len(all) {
-		return previous, nil, ErrVersion
+		return previous, nil, ErrVersionNotFound
 	}
 	next := &all[at]
 	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Replace, Collection, name, activate(now, next, &previous))}})
@@ -440,7 +440,7 @@ func Drop(ctx context.Context, fab *fabric.Fabric, name string) (clock.Vector, e
 	}
 	t := fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, Collection, name, value.Null())}}
 	for i := range all {
-		t.Writes = append(t.Writes, remove(&all[i])...)
+		t.Writes = append(t.Writes, versionRemovals(&all[i])...)
 	}
 	receipt, err := fab.Commit(ctx, t)
 	if fabric.CodeOf(err) == fabric.NotFound {

@@ -51,7 +51,7 @@ func TestFailedReadIsNoMissingFunction(t *testing.T) {
 	_, errVersion := function.Version(ctx, in, f.Name, f.Version)
 	_, errCode := f.Code(ctx, in)
 	for _, err := range []error{errFind, errVersion, errCode} {
-		if err == nil || errors.Is(err, function.ErrNotFound) || errors.Is(err, function.ErrVersion) {
+		if err == nil || errors.Is(err, function.ErrNotFound) || errors.Is(err, function.ErrVersionNotFound) {
 			t.Errorf("after a failed read: %v", err)
 		}
 	}

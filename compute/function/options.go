@@ -37,7 +37,7 @@ func decodeLimits(doc value.Value) Limits {
 	return Limits{number("requestsPerSecond"), number("queryMillisPerSecond"), number("streams")}
 }
 
-// DigestMap returns the hash by which a source map is part of a version id. It is empty for no map.
+// DigestMap returns the hash of a source map, which is included in the version id. It returns "" for an empty map.
 func DigestMap(sourceMap string) string {
 	if sourceMap == "" {
 		return ""
@@ -49,7 +49,7 @@ func DigestMap(sourceMap string) string {
 // mapKey is the key of the source map, which has a document of its own so that it does not count against the size of the code.
 func (f *Function) mapKey() string { return f.Key() + ":map" }
 
-// ApplicationOptions returns those of the options strict, action, runAs, tickets and limits that are set, as they are stored and served.
+// ApplicationOptions returns the options strict, action, runAs, tickets and limits as JSON members, omitting those that are not set.
 func (f *Function) ApplicationOptions() (out []value.Member) {
 	if f.Strict {
 		out = append(out, value.Member{Name: "strict", Value: value.Bool(true)})

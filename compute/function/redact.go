@@ -21,7 +21,7 @@ func SecretError(err error, name string) error {
 	switch {
 	case errors.Is(err, ErrNoSecret):
 		return errcode.Fail(errcode.SecretNotFound, "%s", errcode.Quote(name))
-	case errors.Is(err, ErrSecretsFull):
+	case errors.Is(err, ErrTooManySecrets):
 		return errcode.Fail(errcode.BadParameter, "%v", err)
 	}
 	return errcode.From(err)
@@ -102,9 +102,9 @@ func (r *Redactor) Request(request value.Value) value.Value {
 	})
 }
 
-// replace applies the replacer plain to a text. A base64 word that contains a secret is instead replaced by the result of
-// encoded for its decoded content.
-func (r *Redactor) replace(text string, plain *strings.Replacer, encoded func(content string) string) string {
+// replace applies replacer to a text. A base64 word that contains a secret is instead replaced by the result of replaceBase64
+// for its decoded content.
+func (r *Redactor) replace(text string, replacer *strings.Replacer, replaceBase64 func(content string) string) string {
 	var b strings.Builder
 	done := 0
 	for start := 0; start < len(text); start++ {
@@ -117,13 +117,13 @@ func (r *Redactor) replace(text string, plain *strings.Replacer, encoded func(co
 		}
 		if word := text[start:end]; len(word) > MinSecretBytes && len(word)%4 == 0 {
 			if data, err := base64.StdEncoding.Strict().DecodeString(word); err == nil && r.mask.Replace(string(data)) != string(data) {
-				b.WriteString(plain.Replace(text[done:start]) + encoded(string(data)))
+				b.WriteString(replacer.Replace(text[done:start]) + replaceBase64(string(data)))
 				done = end
 			}
 		}
 		start = max(start, end-1)
 	}
-	return b.String() + plain.Replace(text[done:])
+	return b.String() + replacer.Replace(text[done:])
 }
 
 func isBase64(c byte) bool {

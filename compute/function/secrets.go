@@ -25,8 +25,8 @@ const MaxSecrets = 1000
 
 // Errors of secrets.
 var (
-	ErrNoSecret    = errors.New("secret not found")
-	ErrSecretsFull = fmt.Errorf("a fabric has at most %d secrets", MaxSecrets)
+	ErrNoSecret       = errors.New("secret not found")
+	ErrTooManySecrets = fmt.Errorf("a fabric has at most %d secrets", MaxSecrets)
 )
 
 // secretKey returns a secret's key in the code collection, which every release hides from
@@ -48,7 +48,7 @@ func SetSecret(ctx context.Context, fab *fabric.Fabric, s *Secret) (clock.Vector
 			return nil, err
 		}
 		if len(all) >= MaxSecrets {
-			return nil, ErrSecretsFull
+			return nil, ErrTooManySecrets
 		}
 	}
 	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, codeCollection, secretKey(s.Name), value.Object(

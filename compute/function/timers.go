@@ -16,11 +16,11 @@ import (
 // in Schedules removes the timer and publishes its message in one transaction.
 const Timers = reserved.Timers
 
-// timerRetention is how long a timer waits for a location that can fire it, in seconds.
-const timerRetention = 30 * 24 * 3600
+// timerRetentionSeconds is how long an overdue timer is kept while no location can fire it.
+const timerRetentionSeconds = 30 * 24 * 3600
 
-// MakeTimers creates the collections that timers need if they do not exist.
-func MakeTimers(ctx context.Context, fab *fabric.Fabric) error {
+// EnsureTimerCollections creates the collections that timers need if they do not exist.
+func EnsureTimerCollections(ctx context.Context, fab *fabric.Fabric) error {
 	if err := reserved.Ensure(ctx, fab, Timers); err != nil {
 		return err
 	}
@@ -35,8 +35,8 @@ type Timer struct {
 	Subject string // the person whose data erasure also removes the timer; may be empty
 }
 
-// TimersOf returns the key prefix of a function's timers.
-func TimersOf(name string, created int64) string {
+// TimerPrefix returns the key prefix of a function's timers.
+func TimerPrefix(name string, created int64) string {
 	return name + ":" + strconv.FormatInt(created, 36) + ":"
 }
 
@@ -44,11 +44,11 @@ func TimersOf(name string, created int64) string {
 // overdue timer starts now.
 func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 	t.ID = fmt.Sprintf("%014d-%016x", t.Due, random)
-	doc := value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerRetention)})
+	doc := value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerRetentionSeconds)})
 	if t.Subject != "" {
 		doc = doc.With("subject", value.String(t.Subject))
 	}
-	return fabric.NewWrite(fabric.Insert, Timers, TimersOf(f.Name, f.Created)+t.ID, doc)
+	return fabric.NewWrite(fabric.Insert, Timers, TimerPrefix(f.Name, f.Created)+t.ID, doc)
 }
 
 // IsTimerID reports whether id can belong to a timer with this due time.

@@ -17,9 +17,10 @@ import (
 // decodeResult is the result of one step of a TextDecoder.
 type decodeResult struct {
 	Text string `json:"text"`
-	Read int    `json:"read"` // the bytes after these begin a character that the next chunk completes
+	Read int    `json:"read"` // the number of bytes consumed; the rest begins a character that the next chunk completes
 }
 
+// decode implements TextDecoder.decode. With stream it leaves an incomplete last character unread; with fatal, invalid input is an error.
 func decode(data []byte, encoding string, stream, fatal bool) (decodeResult, error) {
 	var out decodeResult
 	valid := true
@@ -39,7 +40,7 @@ func decode(data []byte, encoding string, stream, fatal bool) (decodeResult, err
 	return out, checkTextSize(out.Text)
 }
 
-// checkTextSize refuses a result whose JSON would not fit into an instance, before that JSON takes memory outside of it.
+// checkTextSize refuses a text whose JSON encoding would not fit into the JavaScript instance, before the host allocates that encoding.
 func checkTextSize(text string) error {
 	size := len(text)
 	for i := range len(text) {

@@ -49,8 +49,8 @@ func readPart(reader *multipart.Reader) (formPart, error) {
 		return formPart{}, err
 	}
 	_, disposition, err := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
-	name, named := disposition["name"]
-	if err != nil || !named {
+	name, hasName := disposition["name"]
+	if err != nil || !hasName {
 		return formPart{}, errors.New("a part has no name")
 	}
 	out := formPart{Name: name, Type: cmp.Or(part.Header.Get("Content-Type"), "text/plain")}

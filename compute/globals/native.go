@@ -24,7 +24,7 @@ const (
 // Buffers are the binary inputs of an operation.
 type Buffers [4][]byte
 
-// options are the other inputs. Each operation reads a few.
+// options are the non-binary inputs of an operation. Each operation reads only some of the fields.
 type options struct {
 	Text            string
 	Base            *string // the base of a URL
@@ -37,7 +37,7 @@ type options struct {
 	Algorithm       webcrypto.Algorithm
 }
 
-// Native runs the native operations of one instance.
+// Native runs the operations that are implemented in Go, for one instance of the JavaScript engine.
 type Native struct {
 	// Stopped is polled by long operations, which give up once it reports true.
 	Stopped func() bool

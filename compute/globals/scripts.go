@@ -20,13 +20,13 @@ var boot string
 // Boot returns the script that declares the globals. Its value is a function that takes the host callback and the result of MayCompareLocales.
 func Boot() string { return boot }
 
-// plainCompare matches calls that clearly have one argument, such as localeCompare(b.name.toLowerCase()).
-var plainCompare = regexp.MustCompile(`localeCompare\((?:\.?[\w$\s?|\[\]]|'\w*'|"\w*"|\([\w$.\[\]]*\))*\)`)
+// singleArgumentCompare matches calls that clearly have one argument, such as localeCompare(b.name.toLowerCase()).
+var singleArgumentCompare = regexp.MustCompile(`localeCompare\((?:\.?[\w$\s?|\[\]]|'\w*'|"\w*"|\([\w$.\[\]]*\))*\)`)
 
 // MayCompareLocales reports whether a module may pass a locale to localeCompare. Other modules keep the engine's
 // method, because checking its arguments doubles the time of a sort.
 func MayCompareLocales(source string) bool {
-	return strings.Count(source, "localeCompare") > len(plainCompare.FindAllStringIndex(source, -1))
+	return strings.Count(source, "localeCompare") > len(singleArgumentCompare.FindAllStringIndex(source, -1))
 }
 
 var (

@@ -64,11 +64,11 @@ type Record struct {
 // client is a connection to a cluster.
 type client struct {
 	*kgo.Client
-	cfg     Config
-	tls     *tls.Config           // nil without TLS
-	dialErr atomic.Pointer[error] // the last failed dial, which explains a timeout
-	abort   context.CancelFunc    // fails all requests
-	closing sync.Once
+	cfg       Config
+	tls       *tls.Config           // nil without TLS
+	dialErr   atomic.Pointer[error] // the last failed dial, which explains a timeout
+	abort     context.CancelFunc    // fails all requests
+	closeOnce sync.Once
 }
 
 func newClient(cfg Config, options ...kgo.Opt) (c *client, err error) {
@@ -77,14 +77,14 @@ func newClient(cfg Config, options ...kgo.Opt) (c *client, err error) {
 		return nil, err
 	}
 	if cfg.SASL {
-		options = append(options, kgo.SASL(mechanism(&cfg)))
+		options = append(options, kgo.SASL(saslMechanism(&cfg)))
 	}
 	var ctx context.Context
 	ctx, c.abort = context.WithCancel(context.Background())
 	// This package builds some requests itself, in the form of these versions. Later brokers accept them.
 	c.Client, err = kgo.NewClient(append(options, kgo.MaxVersions(kversion.V3_7_0()), kgo.WithContext(ctx), kgo.SeedBrokers(cfg.Servers...), kgo.Dialer(c.dial),
 		kgo.ClientID("selvedge"), kgo.DisableClientMetrics(), kgo.RetryTimeout(retryTimeout), kgo.MetadataMinAge(time.Second/4),
-		kgo.FetchMaxBytes(fetchBytes), kgo.BrokerMaxReadBytes(maxResponseBytes))...)
+		kgo.FetchMaxBytes(maxFetchBytes), kgo.BrokerMaxReadBytes(maxResponseBytes))...)
 	if err != nil {
 		c.abort()
 		return nil, err
@@ -92,14 +92,14 @@ func newClient(cfg Config, options ...kgo.Opt) (c *client, err error) {
 	return c, nil
 }
 
-func (c *client) close() { c.closing.Do(c.shutDown) }
+func (c *client) close() { c.closeOnce.Do(c.shutDown) }
 
 func (c *client) shutDown() {
 	c.abort() // otherwise Close waits for brokers that may be unreachable
 	c.Close()
 }
 
-func mechanism(cfg *Config) sasl.Mechanism {
+func saslMechanism(cfg *Config) sasl.Mechanism {
 	auth := scram.Auth{User: cfg.User, Pass: cfg.Credentials[cfg.PasswordSecret]}
 	switch cfg.Mechanism {
 	case "SCRAM-SHA-256":
@@ -155,7 +155,7 @@ func (c *client) dial(ctx context.Context, _, address string) (conn net.Conn, er
 	return secure, nil
 }
 
-// call runs requests within callTimeout. The client is unusable after a timeout, because only that ends a write that is in flight.
+// call runs do with callTimeout. A timeout or cancellation closes the client, because nothing else aborts a write in flight.
 func (c *client) call(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -171,8 +171,8 @@ func (c *client) call(ctx context.Context, do func(context.Context) error) error
 	return fmt.Errorf("the brokers do not answer within %s", callTimeout)
 }
 
-// topics describes topics. It fails if one does not exist.
-func (c *client) topics(ctx context.Context, names []string) (map[string]kmsg.MetadataResponseTopic, error) {
+// describeTopics fetches the metadata of topics. It fails if one does not exist.
+func (c *client) describeTopics(ctx context.Context, names []string) (map[string]kmsg.MetadataResponseTopic, error) {
 	q := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})

@@ -15,10 +15,10 @@ import (
 // when the merge reaches that time.
 
 const (
-	mergeWait = 5 * time.Second // how long the other partitions wait for one whose records do not come
+	idlePartitionTimeout = 5 * time.Second // how long the merge waits for a lagging partition that delivers no records
 
-	bufferBytes      = 64 << 20
-	queueBytes       = 4 << 20 // a partition with more in memory is not fetched
+	maxBufferBytes   = 64 << 20
+	maxQueueBytes    = 4 << 20 // a partition with more in memory is not fetched
 	recordOverhead   = 128     // the memory of a record besides its content
 	refillPartitions = 16      // fetched again together, to save round trips
 )
@@ -42,18 +42,20 @@ type queue struct {
 
 	fetched  Position      // where the next fetch begins
 	end      int64         // the offset after the last committed record, as last seen
-	deadline time.Duration // the value of Source.polled at which the merge stops waiting for this partition; 0 until it waits
+	deadline time.Duration // the value of Source.pollTime at which the merge stops waiting for this partition; 0 until it waits
 }
 
-// behind reports whether the partition's next record exists and has not been fetched.
-func (q *queue) behind() bool { return len(q.records) == 0 && q.fetched.Next < q.end }
+// isBehind reports whether the partition's next record exists and has not been fetched.
+func (q *queue) isBehind() bool { return len(q.records) == 0 && q.fetched.Next < q.end }
 
-// trimmed reports whether the queue ends in a placeholder.
-func (q *queue) trimmed() bool { return len(q.records) > 0 && q.records[len(q.records)-1].placeholder }
+// isTrimmed reports whether the queue ends in a placeholder.
+func (q *queue) isTrimmed() bool {
+	return len(q.records) > 0 && q.records[len(q.records)-1].placeholder
+}
 
 // push appends a copy of a record. The original would keep its whole response in memory.
 func (q *queue) push(r *kgo.Record) {
-	if q.trimmed() {
+	if q.isTrimmed() {
 		q.truncate(len(q.records) - 1)
 	}
 	e := &entry{epoch: r.LeaderEpoch, control: r.Attrs.IsControl(),
@@ -70,29 +72,30 @@ func (q *queue) truncate(n int) {
 	q.records = slices.Delete(q.records, n, len(q.records))
 }
 
-// share returns the bytes up to which a queue is filled in advance.
-func (s *Source) share() int { return min(queueBytes, s.capacity/2/len(s.queues)) }
+// prefetchLimit returns the size in bytes above which a queue's partition is paused.
+func (s *Source) prefetchLimit() int { return min(maxQueueBytes, s.capacity/2/len(s.queues)) }
 
-// trim keeps the earliest half of a buffer that has overflowed. It returns the partitions that have lost records.
+// trim handles an overflow of the buffer: it keeps the earliest records up to half of the capacity, and returns the partitions
+// from which it discarded some.
 func (s *Source) trim() (ids []partitionID) {
-	held := 0
+	buffered := 0
 	for _, q := range s.queues {
-		held += q.bytes
+		buffered += q.bytes
 	}
-	if held <= s.capacity {
+	if buffered <= s.capacity {
 		return nil
 	}
-	var rests byTime // copies of the queues, from which a trial merge removes the records to keep
+	var remainders queueHeap // copies of the queues, from which a trial merge removes the records to keep
 	for _, q := range s.queues {
 		if len(q.records) > 0 {
-			rests = append(rests, new(*q))
+			remainders = append(remainders, new(*q))
 		}
 	}
-	heap.Init(&rests)
-	for kept := 0; kept < s.capacity/2 && len(rests) > 0; rests.advance() {
-		kept += rests[0].records[0].size()
+	heap.Init(&remainders)
+	for kept := 0; kept < s.capacity/2 && len(remainders) > 0; remainders.advance() {
+		kept += remainders[0].records[0].size()
 	}
-	for _, rest := range rests {
+	for _, rest := range remainders {
 		if q, first := s.queues[rest.id], rest.records[0]; !first.placeholder {
 			q.truncate(len(q.records) - len(rest.records))
 			first.Key, first.Value, first.placeholder = nil, nil, true
@@ -103,46 +106,46 @@ func (s *Source) trim() (ids []partitionID) {
 	return ids
 }
 
-// ready returns the queues with entries, or none while they have to wait for a partition that may have earlier records.
-func (s *Source) ready() (filled byTime) {
-	waits := false
+// readyQueues returns a heap of the non-empty queues, or nil while the merge must wait for a partition that may have earlier records.
+func (s *Source) readyQueues() (filled queueHeap) {
+	mustWait := false
 	for _, q := range s.queues {
 		if len(q.records) > 0 {
 			filled = append(filled, q)
-		} else if q.behind() {
+		} else if q.isBehind() {
 			if q.deadline == 0 {
-				q.deadline = s.polled + mergeWait
+				q.deadline = s.pollTime + idlePartitionTimeout
 			} else if s.filledAt < q.deadline { // a fetch serves only some partitions, so the wait lasts while they fill in turn
-				q.deadline = max(q.deadline, s.filledAt+mergeWait)
+				q.deadline = max(q.deadline, s.filledAt+idlePartitionTimeout)
 			}
-			waits = waits || s.polled < q.deadline // compaction may have removed the records
+			mustWait = mustWait || s.pollTime < q.deadline // compaction may have removed the records
 		}
 	}
-	if waits {
+	if mustWait {
 		return nil
 	}
 	heap.Init(&filled)
 	return filled
 }
 
-// Take gives fetched records to take until that returns false, and moves the offsets past them.
+// Take calls take with the fetched records in timestamp order until it returns false, and advances the offsets past them.
 func (s *Source) Take(take func(*Record) (more bool)) {
-	for filled := s.ready(); len(filled) > 0 && !filled[0].records[0].placeholder; {
+	for filled := s.readyQueues(); len(filled) > 0 && !filled[0].records[0].placeholder; {
 		q, e := filled[0], filled[0].records[0]
 		q.records[0], q.bytes = nil, q.bytes-e.size()
 		filled.advance()
 		s.offsets[q.id.topic].Partitions[q.id.number] = Position{e.Offset + 1, e.epoch}
-		if !e.control && !take(&e.Record) || q.behind() {
+		if !e.control && !take(&e.Record) || q.isBehind() {
 			return
 		}
 	}
 }
 
-// byTime is a heap of queues with entries. The markers of transactions come first, because their time is the broker's.
-type byTime []*queue
+// queueHeap orders non-empty queues by the time of their first entry. Control records come first, because their timestamp is the broker's.
+type queueHeap []*queue
 
 // advance removes the earliest entry.
-func (h *byTime) advance() {
+func (h *queueHeap) advance() {
 	q := (*h)[0]
 	if len(q.records) == 1 {
 		heap.Pop(h)
@@ -154,19 +157,19 @@ func (h *byTime) advance() {
 }
 
 // refill removes the placeholders of the earliest queues, so that their partitions are fetched again.
-func (h *byTime) refill() {
+func (h *queueHeap) refill() {
 	for range min(refillPartitions, len(*h)) {
-		if q := heap.Pop(h).(*queue); q.trimmed() {
+		if q := heap.Pop(h).(*queue); q.isTrimmed() {
 			q.truncate(len(q.records) - 1)
 		}
 	}
 }
 
-func (h byTime) Len() int      { return len(h) }
-func (h byTime) Swap(i, k int) { h[i], h[k] = h[k], h[i] }
-func (h *byTime) Push(q any)   { *h = append(*h, q.(*queue)) }
+func (h queueHeap) Len() int      { return len(h) }
+func (h queueHeap) Swap(i, k int) { h[i], h[k] = h[k], h[i] }
+func (h *queueHeap) Push(q any)   { *h = append(*h, q.(*queue)) }
 
-func (h byTime) Less(i, k int) bool {
+func (h queueHeap) Less(i, k int) bool {
 	a, b := h[i].records[0], h[k].records[0]
 	if a.control != b.control {
 		return a.control
@@ -174,7 +177,7 @@ func (h byTime) Less(i, k int) bool {
 	return a.Time < b.Time || a.Time == b.Time && !a.placeholder && b.placeholder
 }
 
-func (h *byTime) Pop() any {
+func (h *queueHeap) Pop() any {
 	last := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 	return last

@@ -14,11 +14,11 @@ func TestMergeWaitsForSlowFetches(t *testing.T) {
 		s.queues[partitionID{"in", number}] = &queue{end: 10}
 	}
 	for i, number := range []int32{0, 1, 2, 0, 0} {
-		s.polled += mergeWait * 3 / 4
+		s.pollTime += idlePartitionTimeout * 3 / 4
 		if err := s.enqueue(&kgo.FetchTopicPartition{Topic: "in", FetchPartition: kgo.FetchPartition{Partition: number, Records: []*kgo.Record{{}}}}); err != nil {
 			t.Fatal(err)
 		}
-		if waits := len(s.ready()) == 0; waits != (i < 4) {
+		if waits := len(s.readyQueues()) == 0; waits != (i < 4) {
 			t.Errorf("after %d fetches the source waits: %v", i+1, waits)
 		}
 	}

@@ -15,16 +15,16 @@ import (
 // maxPartitions limits the partitions of a source, whose offsets are stored with each commit.
 const maxPartitions = 4096
 
-// Offsets say where a source continues, by topic. They are stored as JSON.
+// Offsets are the positions at which a source resumes, by topic. They are stored as JSON.
 type Offsets map[string]TopicOffsets
 
-// TopicOffsets say where a source continues in one topic.
+// TopicOffsets are the positions at which a source resumes in one topic.
 type TopicOffsets struct {
 	ID         string             `json:"id,omitempty"` // differs after the topic was created again; old brokers have none
 	Partitions map[int32]Position `json:"partitions"`
 }
 
-// Position is the place after a record.
+// Position is the offset that follows a record.
 type Position struct {
 	Next  int64 `json:"next"`
 	Epoch int32 `json:"epoch"` // the record's leader epoch, which reveals a truncated log; noEpoch if unknown
@@ -81,7 +81,7 @@ func (c *client) listOffsets(ctx context.Context, ids []partitionID, which int64
 // refresh asks the cluster for the partitions and their ends, and starts to read new ones. It also reveals unreachable brokers, since
 // fetches are repeated without an error.
 func (s *Source) refresh(ctx context.Context) error {
-	ids, fresh, err := s.discover(ctx)
+	ids, newTopics, err := s.discover(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (s *Source) refresh(ctx context.Context) error {
 		return err
 	}
 	if added := slices.DeleteFunc(slices.Clone(ids), func(id partitionID) bool { return s.queues[id] != nil }); len(added) > 0 {
-		if err := s.start(ctx, added, fresh, ends); err != nil {
+		if err := s.startPartitions(ctx, added, newTopics, ends); err != nil {
 			return err
 		}
 	}
@@ -101,20 +101,20 @@ func (s *Source) refresh(ctx context.Context) error {
 }
 
 // discover lists the partitions to read, and the topics that the source has never read.
-func (s *Source) discover(ctx context.Context) (ids []partitionID, fresh map[string]bool, err error) {
+func (s *Source) discover(ctx context.Context) (ids []partitionID, newTopics map[string]bool, err error) {
 	cfg := &s.client.cfg
-	topics, err := s.client.topics(ctx, cfg.Topics)
+	topics, err := s.client.describeTopics(ctx, cfg.Topics)
 	if err != nil {
 		return nil, nil, err
 	}
-	fresh = map[string]bool{}
+	newTopics = map[string]bool{}
 	for _, name := range cfg.Topics {
 		topic, id := topics[name], ""
 		if topic.TopicID != [16]byte{} {
 			id = hex.EncodeToString(topic.TopicID[:])
 		}
 		known := s.offsets[name]
-		fresh[name] = known.Partitions == nil
+		newTopics[name] = known.Partitions == nil
 		replaced := known.ID != "" && id != "" && known.ID != id
 		if replaced {
 			if err := s.reportLoss("the topic " + name + " was created again, or is in another cluster"); err != nil {
@@ -123,7 +123,7 @@ func (s *Source) discover(ctx context.Context) (ids []partitionID, fresh map[str
 			s.client.PurgeTopicsFromConsuming(name)
 			maps.DeleteFunc(s.queues, func(id partitionID, _ *queue) bool { return id.topic == name })
 		}
-		if fresh[name] || replaced {
+		if newTopics[name] || replaced {
 			s.offsets[name] = TopicOffsets{ID: id, Partitions: map[int32]Position{}}
 		}
 		if len(cfg.Partitions) > 0 && int(slices.Max(cfg.Partitions)) >= len(topic.Partitions) {
@@ -138,11 +138,11 @@ func (s *Source) discover(ctx context.Context) (ids []partitionID, fresh map[str
 	if len(ids) > maxPartitions {
 		return nil, nil, fmt.Errorf("the topics have %d partitions, and a source reads at most %d: divide them among several", len(ids), maxPartitions)
 	}
-	return ids, fresh, nil
+	return ids, newTopics, nil
 }
 
-// start begins to read partitions. A new partition of a known topic is read from its beginning, so that no record is missed.
-func (s *Source) start(ctx context.Context, ids []partitionID, fresh map[string]bool, ends map[partitionID]int64) (err error) {
+// startPartitions begins to read partitions. A new partition of a known topic is read from its beginning, so that no record is missed.
+func (s *Source) startPartitions(ctx context.Context, ids []partitionID, newTopics map[string]bool, ends map[partitionID]int64) (err error) {
 	cfg := &s.client.cfg
 	var group map[partitionID]kmsg.OffsetFetchResponseTopicPartition
 	if cfg.Group != "" {
@@ -150,11 +150,11 @@ func (s *Source) start(ctx context.Context, ids []partitionID, fresh map[string]
 			return err
 		}
 	}
-	firsts, err := s.client.listOffsets(ctx, ids, logStart, readUncommitted)
+	logStarts, err := s.client.listOffsets(ctx, ids, logStart, readUncommitted)
 	if err != nil {
 		return err
 	}
-	lasts, err := s.client.listOffsets(ctx, ids, logEnd, readUncommitted)
+	logEnds, err := s.client.listOffsets(ctx, ids, logEnd, readUncommitted)
 	if err != nil {
 		return err
 	}
@@ -164,16 +164,16 @@ func (s *Source) start(ctx context.Context, ids []partitionID, fresh map[string]
 		committed, inGroup := group[id]
 		switch {
 		case stored:
-		case fresh[id.topic] && skips:
+		case newTopics[id.topic] && skips:
 			at = Position{after + 1, noEpoch}
-		case fresh[id.topic] && inGroup:
+		case newTopics[id.topic] && inGroup:
 			at = Position{committed.Offset, noEpoch}
-		case fresh[id.topic] && cfg.Latest:
+		case newTopics[id.topic] && cfg.Latest:
 			at = Position{ends[id], noEpoch}
 		default:
-			at = Position{firsts[id], noEpoch}
+			at = Position{logStarts[id], noEpoch}
 		}
-		if nearest := min(max(at.Next, firsts[id]), lasts[id]); nearest != at.Next {
+		if nearest := min(max(at.Next, logStarts[id]), logEnds[id]); nearest != at.Next {
 			if err := s.reportLoss(fmt.Sprintf("%s has no offset %d, the nearest is %d", id, at.Next, nearest)); err != nil {
 				return err
 			}
@@ -182,7 +182,7 @@ func (s *Source) start(ctx context.Context, ids []partitionID, fresh map[string]
 		s.offsets[id.topic].Partitions[id.number], s.queues[id] = at, &queue{id: id, fetched: at}
 		s.client.ResumeFetchPartitions(id.asSet())
 	}
-	s.client.UpdateFetchMaxBytes(fetchBytes, int32(min(max(s.share()/2, minPartitionBytes), maxPartitionBytes)))
+	s.client.UpdateFetchMaxBytes(maxFetchBytes, int32(min(max(s.prefetchLimit()/2, minPartitionBytes), maxPartitionBytes)))
 	s.consume(ids)
 	return nil
 }
@@ -203,16 +203,16 @@ func (s *Source) consume(ids []partitionID) {
 }
 
 // reportLoss notes a gap in a topic for Lost. It fails instead unless the source is configured to skip lost offsets.
-func (s *Source) reportLoss(what string) error {
+func (s *Source) reportLoss(description string) error {
 	if !s.client.cfg.SkipLost {
-		return fmt.Errorf("offsets are lost: %s; to go on, deploy the source with lost.offsets = 'skip'", what)
+		return fmt.Errorf("offsets are lost: %s; to go on, deploy the source with lost.offsets = 'skip'", description)
 	}
-	s.lost = append(s.lost, "offsets are lost: "+what)
+	s.lost = append(s.lost, "offsets are lost: "+description)
 	return nil
 }
 
-// Report commits the offsets to the consumer group of the source, for tools that watch its lag. The caller has stored them.
-func (s *Source) Report(ctx context.Context) error {
+// CommitGroupOffsets commits the offsets to the source's consumer group, for tools that monitor its lag. The caller must have stored them first.
+func (s *Source) CommitGroupOffsets(ctx context.Context) error {
 	q := kmsg.NewPtrOffsetCommitRequest()
 	if q.Group = s.client.cfg.Group; q.Group == "" || s.client.cfg.NoCommits {
 		return nil

@@ -15,15 +15,16 @@ import (
 // idHeader lets consumers recognise a record that a sink without transactions has repeated.
 const idHeader = "selvedge-id"
 
-// Sink writes records in transactions. The only data that Kafka commits with records are the offsets of a consumer group, so a
-// mark is the metadata of an offset, and that offset counts the transactions. A Sink belongs to one goroutine.
+// Sink writes records in transactions, each with a mark: the caller's checkpoint. Kafka can commit only consumer group offsets
+// atomically with records, so the mark is stored as the metadata of an offset, and that offset counts the transactions. A Sink
+// belongs to one goroutine.
 type Sink struct {
 	client *client
 	id     string // the transactional id, and the name of the group
 	count  int64  // of committed transactions
 }
 
-// RefusedError reports that the cluster does not take a record, or another one of its batch.
+// RefusedError reports that the cluster has rejected a record, or the batch that contains it.
 type RefusedError struct {
 	Index int // of the first such record
 	Cause error
@@ -31,7 +32,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return "Kafka refuses the record: " + e.Cause.Error() }
 
-// OpenSink connects to a cluster, aborts what an earlier Sink with the id has left open, and returns the last committed mark.
+// OpenSink connects to a cluster, aborts any open transaction of an earlier Sink with the same id, and returns the last committed mark.
 func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string, err error) {
 	options := []kgo.Opt{kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0)}
 	if cfg.Partition != "" {
@@ -66,7 +67,8 @@ func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string,
 // Close ends the connections.
 func (s *Sink) Close() { s.client.close() }
 
-// Send commits at least one record together with a mark. After an error the next Sink learns from the mark whether that happened.
+// Send commits records, which must not be empty, together with a mark. After an error, the mark from the next OpenSink shows
+// whether they were committed.
 func (s *Sink) Send(ctx context.Context, records []Record, mark string) error {
 	return s.client.call(ctx, func(ctx context.Context) error {
 		if s.client.cfg.NoTransactions {

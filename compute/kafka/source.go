@@ -13,10 +13,10 @@ import (
 
 const (
 	refreshInterval = 5 * time.Second
-	fetchWait       = 250 * time.Millisecond // a resumed partition waits for the fetch that is in flight
-	pollWait        = time.Second
+	fetchMaxWait    = 250 * time.Millisecond // short, because a resumed partition waits for the fetch in flight
+	pollTimeout     = time.Second
 
-	fetchBytes                           = 4 << 20
+	maxFetchBytes                        = 4 << 20
 	minPartitionBytes, maxPartitionBytes = 64 << 10, 512 << 10 // of one partition in a fetch
 )
 
@@ -31,9 +31,9 @@ type Source struct {
 	refreshAt    time.Duration // monotonic
 	capacity     int           // of all queues, in bytes
 
-	// The merge counts only the time in which the source fetches, because its caller may pause for long.
-	polled   time.Duration
-	filledAt time.Duration // the value of polled when an awaited partition last got records
+	// pollTime is the total time spent polling. The merge measures its timeouts by it, because the caller may pause for long.
+	pollTime time.Duration
+	filledAt time.Duration // the value of pollTime when an awaited partition last got records
 }
 
 // OpenSource connects to a cluster and continues from offsets, which are nil for a new source.
@@ -43,11 +43,11 @@ func OpenSource(ctx context.Context, cfg Config, from Offsets) (*Source, error) 
 		return nil, err
 	}
 	c, err := newClient(cfg, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMaxWait(fetchWait), kgo.WithDecompressor(d))
+		kgo.FetchMaxWait(fetchMaxWait), kgo.WithDecompressor(d))
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}, capacity: bufferBytes}
+	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}, capacity: maxBufferBytes}
 	if err := s.refreshIfDue(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -69,7 +69,7 @@ func (s *Source) Close() { s.client.close() }
 // Offsets returns the offsets after the records that Take has given.
 func (s *Source) Offsets() Offsets { return s.offsets.clone() }
 
-// Lost returns the losses that the offsets have skipped since the last call.
+// Lost describes the gaps in the topics that the source has skipped since the last call.
 func (s *Source) Lost() (lost []string) {
 	lost, s.lost = s.lost, nil
 	return lost
@@ -84,19 +84,19 @@ func (s *Source) refreshIfDue(ctx context.Context) error {
 	return s.client.call(ctx, s.refresh)
 }
 
-// Wait fetches records for Take, unless there are some. It waits for about a second at most.
+// Wait fetches records for Take, unless some are ready. It blocks for about a second at most.
 func (s *Source) Wait(ctx context.Context) error {
 	if err := s.refreshIfDue(ctx); err != nil {
 		return err
 	}
-	if filled := s.ready(); len(filled) > 0 {
+	if filled := s.readyQueues(); len(filled) > 0 {
 		if !filled[0].records[0].placeholder {
 			return nil
 		}
 		filled.refill()
 	}
 	for _, q := range s.queues {
-		switch full := q.bytes > s.share() || q.trimmed(); {
+		switch full := q.bytes > s.prefetchLimit() || q.isTrimmed(); {
 		case full && !q.paused:
 			q.paused = true
 			s.client.PauseFetchPartitions(q.id.asSet())
@@ -105,12 +105,12 @@ func (s *Source) Wait(ctx context.Context) error {
 			s.client.ResumeFetchPartitions(q.id.asSet())
 		}
 	}
-	waitCtx, cancel := context.WithTimeout(ctx, pollWait)
+	waitCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	var err error
 	start := s.client.cfg.Clock.Monotonic()
 	fetches := s.client.PollFetches(waitCtx)
-	s.polled += min(s.client.cfg.Clock.Monotonic()-start, pollWait)
+	s.pollTime += min(s.client.cfg.Clock.Monotonic()-start, pollTimeout)
 	s.decompressor.bytes.Store(0)
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if err == nil && !errors.Is(p.Err, context.DeadlineExceeded) {
@@ -150,13 +150,13 @@ func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
 		}
 		s.client.RemoveConsumePartitions(id.asSet()) // the next refresh checks the offset, and starts the partition again
 		delete(s.queues, id)
-		s.refreshAt = min(s.refreshAt, s.client.cfg.Clock.Monotonic()+fetchWait)
+		s.refreshAt = min(s.refreshAt, s.client.cfg.Clock.Monotonic()+fetchMaxWait)
 		return nil
 	case p.Err != nil && !errors.Is(p.Err, errFetchLater):
 		return fmt.Errorf("%s: %w", id, p.Err)
 	}
 	if q.deadline != 0 && len(p.Records) > 0 {
-		s.filledAt = s.polled
+		s.filledAt = s.pollTime
 	}
 	for _, r := range p.Records {
 		q.push(r)

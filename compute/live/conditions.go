@@ -15,7 +15,7 @@ type Condition struct {
 	Low, High []byte // as value.AppendKey encodes them; a nil High means no bound
 }
 
-func (c *Condition) point() bool { return c.High != nil && bytes.Equal(c.Low, c.High) }
+func (c *Condition) isPoint() bool { return c.High != nil && bytes.Equal(c.Low, c.High) }
 
 // ConditionsOf is Conditions for a query text and its parameters, an object or null. An invalid query has no conditions.
 func ConditionsOf(text string, bind value.Value) map[string][]Condition {
@@ -39,8 +39,8 @@ func ConditionsOf(text string, bind value.Value) map[string][]Condition {
 //
 // Conditions come from the FILTER operations after a loop over a collection.
 func Conditions(q *check.Checked, bind map[string]value.Value) map[string][]Condition {
-	s := search{bind: bind, found: map[string][]Condition{}, loops: map[string]int{}, mentions: map[string]int{}}
-	s.block(q.Query.Body)
+	s := conditionFinder{bind: bind, found: map[string][]Condition{}, loops: map[string]int{}, mentions: map[string]int{}}
+	s.visitBlock(q.Query.Body)
 	if s.unsupported || len(q.Query.With) > 0 {
 		return nil
 	}
@@ -55,7 +55,8 @@ func Conditions(q *check.Checked, bind map[string]value.Value) map[string][]Cond
 // maxConditions limits the conditions of one loop. A loop with more matches every document.
 const maxConditions = 1000
 
-type search struct {
+// conditionFinder walks a query and collects the conditions for each collection.
+type conditionFinder struct {
 	bind        map[string]value.Value
 	found       map[string][]Condition
 	loops       map[string]int // how many loops over a collection have conditions
@@ -63,7 +64,7 @@ type search struct {
 	unsupported bool           // the query reads in a way that this analysis does not cover
 }
 
-func (s *search) block(b *ast.Block) {
+func (s *conditionFinder) visitBlock(b *ast.Block) {
 	for i, o := range b.Ops {
 		switch o := o.(type) {
 		case *ast.Traversal, *ast.PathSearch:
@@ -82,20 +83,20 @@ func (s *search) block(b *ast.Block) {
 	}
 }
 
-func (s *search) visit(e ast.Expr) bool {
+func (s *conditionFinder) visit(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.CollectionRef:
 		s.unsupported = s.unsupported || e.Collection.Name == ""
 		s.mentions[e.Collection.Name]++
 	case *ast.Subquery:
-		s.block(e.Body)
+		s.visitBlock(e.Body)
 		return false
 	}
 	return true
 }
 
 // filters returns the conditions of the operations after a loop, or nil if every document may pass.
-func (s *search) filters(v *ast.Variable, after []ast.Operation) (out []Condition) {
+func (s *conditionFinder) filters(v *ast.Variable, after []ast.Operation) (out []Condition) {
 	for _, o := range after {
 		switch o := o.(type) {
 		case *ast.For, *ast.Let, *ast.Sort:
@@ -108,8 +109,8 @@ func (s *search) filters(v *ast.Variable, after []ast.Operation) (out []Conditio
 	return out
 }
 
-// conditions returns conditions of which one holds whenever e is true. Nil matches every document.
-func (s *search) conditions(v *ast.Variable, e ast.Expr) []Condition {
+// conditions returns a disjunction of conditions on v that e implies. Nil matches every document.
+func (s *conditionFinder) conditions(v *ast.Variable, e ast.Expr) []Condition {
 	b, ok := e.(*ast.Binary)
 	if !ok {
 		return nil
@@ -192,7 +193,7 @@ func pathOf(v *ast.Variable, e ast.Expr) []string {
 }
 
 // constant returns the value of a literal, a parameter, or an array of those.
-func (s *search) constant(e ast.Expr) (value.Value, bool) {
+func (s *conditionFinder) constant(e ast.Expr) (value.Value, bool) {
 	switch e := e.(type) {
 	case *ast.Literal:
 		return e.Value, true
@@ -220,7 +221,7 @@ func narrower(a, b []Condition) []Condition {
 	case b == nil:
 		return a
 	}
-	if len(a) == 1 && len(b) == 1 && !a[0].point() && !b[0].point() && samePath(a[0].Path, b[0].Path) {
+	if len(a) == 1 && len(b) == 1 && !a[0].isPoint() && !b[0].isPoint() && samePath(a[0].Path, b[0].Path) {
 		both := a[0]
 		if bytes.Compare(b[0].Low, both.Low) > 0 {
 			both.Low = b[0].Low
@@ -230,16 +231,16 @@ func narrower(a, b []Condition) []Condition {
 		}
 		return []Condition{both}
 	}
-	if width(b) < width(a) {
+	if estimateMatches(b) < estimateMatches(a) {
 		return b
 	}
 	return a
 }
 
-// width estimates how many documents the conditions match.
-func width(list []Condition) (n int) {
+// estimateMatches estimates how many documents the conditions match.
+func estimateMatches(list []Condition) (n int) {
 	for i := range list {
-		if n++; !list[i].point() {
+		if n++; !list[i].isPoint() {
 			n += maxConditions
 		}
 	}

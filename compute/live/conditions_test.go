@@ -193,7 +193,7 @@ func TestMatcherFindsWhatChanges(t *testing.T) {
 		for i := range w.texts {
 			w.matcher.Remove(i, w.reads[i])
 		}
-		if w.matcher.Wants("c") || w.matcher.Wants("d") {
+		if w.matcher.HasReaders("c") || w.matcher.HasReaders("d") {
 			t.Errorf("seed %d: conditions are left without a query", seed)
 		}
 	}

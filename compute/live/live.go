@@ -28,13 +28,13 @@ func Changes(old, current []string) (out []Splice) {
 	for suffix < min(len(old), len(current))-prefix && old[len(old)-1-suffix] == current[len(current)-1-suffix] {
 		suffix++
 	}
-	kept := common(old[prefix:len(old)-suffix], current[prefix:len(current)-suffix])
+	kept := commonSubsequence(old[prefix:len(old)-suffix], current[prefix:len(current)-suffix])
 	from, to := prefix, prefix // the first rows of old and current that have not been compared
-	splice := func(oldEnd, nowEnd int) {
-		if oldEnd > from || nowEnd > to {
-			out = append(out, Splice{At: to, Remove: oldEnd - from, Insert: current[to:nowEnd]})
+	splice := func(oldEnd, currentEnd int) {
+		if oldEnd > from || currentEnd > to {
+			out = append(out, Splice{At: to, Remove: oldEnd - from, Insert: current[to:currentEnd]})
 		}
-		from, to = oldEnd+1, nowEnd+1
+		from, to = oldEnd+1, currentEnd+1
 	}
 	for _, k := range kept {
 		splice(prefix+k.old, prefix+k.current)
@@ -51,11 +51,11 @@ func Apply(rows []string, changes []Splice) []string {
 	return rows
 }
 
-// pair is a row that both results have.
+// pair holds the indexes of a row that is in both results.
 type pair struct{ old, current int }
 
-// common returns a longest common subsequence of two results, in which equal rows are paired in order.
-func common(old, current []string) []pair {
+// commonSubsequence returns a longest common subsequence of two results, in which equal rows are paired in order.
+func commonSubsequence(old, current []string) []pair {
 	indexes := make(map[string][]int, len(current))
 	for i, row := range current {
 		indexes[row] = append(indexes[row], i)

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Reads is what a live query reads.
+// Reads is the read set of a live query.
 type Reads struct {
 	Everything  bool
 	Collections map[string][]Condition // nil conditions: every document
@@ -24,18 +24,18 @@ type Change struct {
 // use.
 type Matcher[T comparable] struct {
 	everything map[T]struct{}
-	readers    map[string]*readers[T]
+	readers    map[string]*collectionReaders[T]
 }
 
-// readers holds the live queries that read one collection.
-type readers[T comparable] struct {
+// collectionReaders holds the live queries that read one collection.
+type collectionReaders[T comparable] struct {
 	unconditional map[T]struct{}
-	fields        []*field[T]
+	fields        []*fieldIndex[T]
 	count         int
 }
 
-// field has the conditions on one field.
-type field[T comparable] struct {
+// fieldIndex finds the live queries that have a condition on one field: equalities in a map, and ranges in an interval tree.
+type fieldIndex[T comparable] struct {
 	path   []string
 	points map[string][]T
 	ranges *interval[T]
@@ -44,11 +44,11 @@ type field[T comparable] struct {
 
 // NewMatcher makes a matcher without live queries.
 func NewMatcher[T comparable]() *Matcher[T] {
-	return &Matcher[T]{everything: map[T]struct{}{}, readers: map[string]*readers[T]{}}
+	return &Matcher[T]{everything: map[T]struct{}{}, readers: map[string]*collectionReaders[T]{}}
 }
 
-// Wants reports whether any live query reads a collection.
-func (m *Matcher[T]) Wants(collection string) bool {
+// HasReaders reports whether any live query reads a collection.
+func (m *Matcher[T]) HasReaders(collection string) bool {
 	return len(m.everything) > 0 || m.readers[collection] != nil
 }
 
@@ -60,7 +60,7 @@ func (m *Matcher[T]) Add(t T, r Reads) {
 	for name, conditions := range r.Collections {
 		collReaders := m.readers[name]
 		if collReaders == nil {
-			collReaders = &readers[T]{unconditional: map[T]struct{}{}}
+			collReaders = &collectionReaders[T]{unconditional: map[T]struct{}{}}
 			m.readers[name] = collReaders
 		}
 		collReaders.count++
@@ -83,7 +83,7 @@ func (m *Matcher[T]) Remove(t T, r Reads) {
 			f := collReaders.fieldAt(conditions[i].Path)
 			f.remove(t, &conditions[i])
 			if f.count == 0 {
-				collReaders.fields = slices.DeleteFunc(collReaders.fields, func(other *field[T]) bool { return other == f })
+				collReaders.fields = slices.DeleteFunc(collReaders.fields, func(other *fieldIndex[T]) bool { return other == f })
 			}
 		}
 		if collReaders.count--; collReaders.count == 0 {
@@ -92,8 +92,8 @@ func (m *Matcher[T]) Remove(t T, r Reads) {
 	}
 }
 
-// All calls hit with each live query, some of them several times.
-func (m *Matcher[T]) All(hit func(T)) {
+// ForEach calls hit with each live query, some of them several times.
+func (m *Matcher[T]) ForEach(hit func(T)) {
 	for t := range m.everything {
 		hit(t)
 	}
@@ -105,41 +105,41 @@ func (m *Matcher[T]) All(hit func(T)) {
 func samePath(a, b []string) bool { return slices.Equal(a, b) }
 
 // fieldAt returns the conditions on a field, and creates the entry if necessary.
-func (r *readers[T]) fieldAt(path []string) *field[T] {
+func (r *collectionReaders[T]) fieldAt(path []string) *fieldIndex[T] {
 	for _, f := range r.fields {
 		if samePath(f.path, path) {
 			return f
 		}
 	}
-	f := &field[T]{path: path, points: map[string][]T{}}
+	f := &fieldIndex[T]{path: path, points: map[string][]T{}}
 	r.fields = append(r.fields, f)
 	return f
 }
 
-func (f *field[T]) add(t T, c *Condition) {
+func (f *fieldIndex[T]) add(t T, c *Condition) {
 	f.count++
-	if c.point() {
+	if c.isPoint() {
 		f.points[string(c.Low)] = append(f.points[string(c.Low)], t)
 		return
 	}
 	f.ranges = f.ranges.add(c.Low, c.High, t)
 }
 
-func (f *field[T]) remove(t T, c *Condition) {
+func (f *fieldIndex[T]) remove(t T, c *Condition) {
 	f.count--
-	if !c.point() {
+	if !c.isPoint() {
 		f.ranges = f.ranges.remove(c.Low, c.High, t)
 		return
 	}
-	if remaining := without(f.points[string(c.Low)], t); len(remaining) > 0 {
+	if remaining := removeFirst(f.points[string(c.Low)], t); len(remaining) > 0 {
 		f.points[string(c.Low)] = remaining
 	} else {
 		delete(f.points, string(c.Low))
 	}
 }
 
-// without removes one occurrence.
-func without[T comparable](list []T, t T) []T {
+// removeFirst removes the first occurrence of t, in place.
+func removeFirst[T comparable](list []T, t T) []T {
 	if i := slices.Index(list, t); i >= 0 {
 		return slices.Delete(list, i, i+1)
 	}
@@ -162,7 +162,7 @@ func (m *Matcher[T]) Match(c *Change, hit func(T)) {
 	var buffer [2][64]byte
 	for _, f := range collReaders.fields {
 		if all {
-			f.each(hit)
+			f.forEach(hit)
 			continue
 		}
 		before, existed := f.key(buffer[0][:0], c, c.Before)
@@ -177,7 +177,7 @@ func (m *Matcher[T]) Match(c *Change, hit func(T)) {
 }
 
 // key encodes the value of the field in a document. It returns false if there is no document.
-func (f *field[T]) key(dst []byte, c *Change, document []byte) ([]byte, bool) {
+func (f *fieldIndex[T]) key(dst []byte, c *Change, document []byte) ([]byte, bool) {
 	if len(document) == 0 {
 		return dst, false
 	}
@@ -195,27 +195,27 @@ func (f *field[T]) key(dst []byte, c *Change, document []byte) ([]byte, bool) {
 	return value.AppendKey(dst, v), true
 }
 
-func (f *field[T]) match(key []byte, hit func(T)) {
+func (f *fieldIndex[T]) match(key []byte, hit func(T)) {
 	for _, t := range f.points[string(key)] {
 		hit(t)
 	}
 	f.ranges.match(key, hit)
 }
 
-func (f *field[T]) each(hit func(T)) {
+func (f *fieldIndex[T]) forEach(hit func(T)) {
 	for _, list := range f.points {
 		for _, t := range list {
 			hit(t)
 		}
 	}
-	f.ranges.each(hit)
+	f.ranges.forEach(hit)
 }
 
 // interval is a node of an interval tree. The tree is a treap: it is ordered by the bounds, and balanced by a hash of them.
 // Each node has the highest bound of its subtree. Nil is the empty tree.
 type interval[T comparable] struct {
 	low, high   []byte // a nil high means no upper bound
-	highest     []byte
+	maxHigh     []byte
 	queries     []T
 	priority    uint32
 	left, right *interval[T]
@@ -253,7 +253,7 @@ func priorityOf(low, high []byte) uint32 {
 
 func (n *interval[T]) add(low, high []byte, t T) *interval[T] {
 	if n == nil {
-		return &interval[T]{low: low, high: high, highest: high, queries: []T{t}, priority: priorityOf(low, high)}
+		return &interval[T]{low: low, high: high, maxHigh: high, queries: []T{t}, priority: priorityOf(low, high)}
 	}
 	switch c := compareBounds(low, high, n.low, n.high); {
 	case c == 0:
@@ -270,28 +270,28 @@ func (n *interval[T]) add(low, high []byte, t T) *interval[T] {
 			return n.rotateLeft()
 		}
 	}
-	return n.updateHighest()
+	return n.updateMaxHigh()
 }
 
 func (n *interval[T]) rotateRight() *interval[T] {
 	top := n.left
 	n.left, top.right = top.right, n
-	n.updateHighest()
-	return top.updateHighest()
+	n.updateMaxHigh()
+	return top.updateMaxHigh()
 }
 
 func (n *interval[T]) rotateLeft() *interval[T] {
 	top := n.right
 	n.right, top.left = top.left, n
-	n.updateHighest()
-	return top.updateHighest()
+	n.updateMaxHigh()
+	return top.updateMaxHigh()
 }
 
-func (n *interval[T]) updateHighest() *interval[T] {
-	n.highest = n.high
+func (n *interval[T]) updateMaxHigh() *interval[T] {
+	n.maxHigh = n.high
 	for _, child := range []*interval[T]{n.left, n.right} {
-		if child != nil && compareHigh(child.highest, n.highest) > 0 {
-			n.highest = child.highest
+		if child != nil && compareHigh(child.maxHigh, n.maxHigh) > 0 {
+			n.maxHigh = child.maxHigh
 		}
 	}
 	return n
@@ -307,11 +307,11 @@ func (n *interval[T]) remove(low, high []byte, t T) *interval[T] {
 	case c > 0:
 		n.right = n.right.remove(low, high, t)
 	default:
-		if n.queries = without(n.queries, t); len(n.queries) == 0 {
+		if n.queries = removeFirst(n.queries, t); len(n.queries) == 0 {
 			return merge(n.left, n.right)
 		}
 	}
-	return n.updateHighest()
+	return n.updateMaxHigh()
 }
 
 // merge joins two trees. All intervals of a must sort before those of b.
@@ -323,14 +323,14 @@ func merge[T comparable](a, b *interval[T]) *interval[T] {
 		return a
 	case a.priority > b.priority:
 		a.right = merge(a.right, b)
-		return a.updateHighest()
+		return a.updateMaxHigh()
 	}
 	b.left = merge(a, b.left)
-	return b.updateHighest()
+	return b.updateMaxHigh()
 }
 
 func (n *interval[T]) match(key []byte, hit func(T)) {
-	for n != nil && (n.highest == nil || bytes.Compare(n.highest, key) >= 0) {
+	for n != nil && (n.maxHigh == nil || bytes.Compare(n.maxHigh, key) >= 0) {
 		n.left.match(key, hit)
 		if bytes.Compare(n.low, key) > 0 {
 			return
@@ -344,13 +344,13 @@ func (n *interval[T]) match(key []byte, hit func(T)) {
 	}
 }
 
-func (n *interval[T]) each(hit func(T)) {
+func (n *interval[T]) forEach(hit func(T)) {
 	if n == nil {
 		return
 	}
-	n.left.each(hit)
+	n.left.forEach(hit)
 	for _, t := range n.queries {
 		hit(t)
 	}
-	n.right.each(hit)
+	n.right.forEach(hit)
 }

@@ -13,10 +13,11 @@ import (
 type Dispatchers struct {
 	Ignore func(collection string) bool // selects collections whose changes are not signalled; nil for none
 
-	mu   sync.Mutex
-	open map[*fabric.Fabric]*dispatcher
+	mu       sync.Mutex
+	byFabric map[*fabric.Fabric]*dispatcher
 }
 
+// dispatcher reads the change feed of one fabric, and signals the watches that each change can affect.
 type dispatcher struct {
 	owner  *Dispatchers
 	fabric *fabric.Fabric
@@ -29,7 +30,7 @@ type dispatcher struct {
 	dispatched uint64        // all commit groups up to this number were dispatched
 	started    uint64        // the newest group whose dispatch has begun
 	advanced   chan struct{} // closed when dispatched rises or the dispatcher fails; nil without waiters
-	ended      <-chan struct{}
+	done       <-chan struct{}
 }
 
 // Watch signals the changes that can affect one query.
@@ -46,7 +47,7 @@ type Watch struct {
 func (ds *Dispatchers) Open(f *fabric.Fabric) (*Watch, error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	d := ds.open[f]
+	d := ds.byFabric[f]
 	if d == nil || d.failure() != nil {
 		d = &dispatcher{owner: ds, fabric: f, matcher: live.NewMatcher[*Watch]()}
 		feed, err := d.openFeed()
@@ -55,11 +56,11 @@ func (ds *Dispatchers) Open(f *fabric.Fabric) (*Watch, error) {
 		}
 		var ctx context.Context
 		ctx, d.stop = context.WithCancel(context.Background())
-		d.ended, d.dispatched = ctx.Done(), feed.Read()
-		if ds.open == nil {
-			ds.open = map[*fabric.Fabric]*dispatcher{}
+		d.done, d.dispatched = ctx.Done(), feed.LastOrder()
+		if ds.byFabric == nil {
+			ds.byFabric = map[*fabric.Fabric]*dispatcher{}
 		}
-		ds.open[f] = d
+		ds.byFabric[f] = d
 		go d.run(ctx, feed)
 	}
 	d.refs++
@@ -83,8 +84,8 @@ func (w *Watch) Close() {
 		return
 	}
 	d.stop()
-	if d.owner.open[d.fabric] == d {
-		delete(d.owner.open, d.fabric)
+	if d.owner.byFabric[d.fabric] == d {
+		delete(d.owner.byFabric, d.fabric)
 	}
 }
 
@@ -103,9 +104,9 @@ func (w *Watch) Changed() <-chan struct{} { return w.changed }
 // Err returns the error that ended the watch, or nil.
 func (w *Watch) Err() error { return w.dispatcher.failure() }
 
-// Lacks reports whether the commit groups in the range (read, wanted] may contain a change for the watch. A reader that
+// MayHaveChanges reports whether the commit groups in the range (read, wanted] may contain a change for the watch. A reader that
 // follows the log itself can sleep as long as they contain none.
-func (w *Watch) Lacks(read, wanted uint64) bool {
+func (w *Watch) MayHaveChanges(read, wanted uint64) bool {
 	w.dispatcher.mu.Lock()
 	defer w.dispatcher.mu.Unlock()
 	return read < wanted && (read < w.signalled || w.dispatcher.dispatched < wanted)
@@ -127,7 +128,7 @@ func (w *Watch) Await(ctx context.Context, wanted uint64) error {
 		d.mu.Unlock()
 		select {
 		case <-advanced:
-		case <-d.ended:
+		case <-d.done:
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
@@ -159,7 +160,7 @@ func (d *dispatcher) openFeed() (*fabric.Feed, error) {
 	return d.fabric.Core().ChangesOnly(now, func(collection string) bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.matcher.Wants(collection) && (d.owner.Ignore == nil || !d.owner.Ignore(collection))
+		return d.matcher.HasReaders(collection) && (d.owner.Ignore == nil || !d.owner.Ignore(collection))
 	})
 }
 
@@ -169,9 +170,9 @@ func (d *dispatcher) run(ctx context.Context, feed *fabric.Feed) {
 		switch {
 		case err != nil:
 		case found:
-			d.dispatch(m.Changes, feed.Read()+1) // the feed counts a group only when all of it was read
+			d.dispatch(m.Changes, feed.LastOrder()+1) // the feed counts a group only when all of it was read
 		default:
-			d.advance(feed.Read())
+			d.advance(feed.LastOrder())
 			err = feed.Wait(ctx)
 		}
 		if ctx.Err() != nil {
@@ -179,7 +180,7 @@ func (d *dispatcher) run(ctx context.Context, feed *fabric.Feed) {
 		}
 		if fabric.CodeOf(err) == fabric.HistoryGone { // a snapshot replaced the fabric, so all queries must run again
 			if feed, err = d.openFeed(); err == nil {
-				d.restart(feed.Read())
+				d.restart(feed.LastOrder())
 				continue
 			}
 		}
@@ -210,7 +211,7 @@ func (d *dispatcher) restart(group uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.dispatched = group
-	d.matcher.All(func(w *Watch) { w.signal(group) })
+	d.matcher.ForEach(func(w *Watch) { w.signal(group) })
 	d.wake()
 }
 
@@ -218,7 +219,7 @@ func (d *dispatcher) fail(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.err = err
-	d.matcher.All(func(w *Watch) { w.signal(0) })
+	d.matcher.ForEach(func(w *Watch) { w.signal(0) })
 	d.wake()
 }
 

@@ -17,8 +17,8 @@ const (
 	minCooldown    = 50 * time.Millisecond
 )
 
-// queueRetry is the pause after the engine's queue was full. One commit can wake more executions than the queue holds.
-const queueRetry = 250 * time.Millisecond
+// queueRetryInterval is the pause after the engine's queue was full. One commit can wake more executions than the queue holds.
+const queueRetryInterval = 250 * time.Millisecond
 
 // execution runs a query for all the Query values that share it. One of them at a time is the leader, which waits for
 // changes and runs the query on its own goroutine.
@@ -31,11 +31,11 @@ type execution struct {
 	leader    chan struct{} // holds an element while there is a leader
 	requested chan struct{} // holds an element while a query waits for its first result
 
-	mu       sync.Mutex
-	runs     uint64 // the number of runs that have begun
-	attached bool   // a query has attached and needs a first result from the next run
-	result   result
-	changed  chan struct{} // closed when result is replaced
+	mu               sync.Mutex
+	runs             uint64 // the number of runs that have begun
+	needsFirstResult bool   // a query has attached since the last run began
+	result           result
+	changed          chan struct{} // closed when result is replaced
 
 	// Only the leader uses these. The times are monotonic.
 	stale     bool          // the data may have changed since the last run
@@ -83,7 +83,7 @@ func (e *execution) latest() (result, <-chan struct{}) {
 
 // lead waits until the query has to run, runs it as q and publishes the result. The caller is the leader.
 func (e *execution) lead(ctx context.Context, q *Query) error {
-	if newest, _ := e.latest(); newest.number > q.seen {
+	if newest, _ := e.latest(); newest.number > q.lastSeenRun {
 		return nil
 	}
 	if err := e.waitUntilDue(ctx, q.clock); err != nil {
@@ -95,18 +95,18 @@ func (e *execution) lead(ctx context.Context, q *Query) error {
 	}
 	e.mu.Lock()
 	e.runs++
-	number, first := e.runs, e.attached
-	e.attached = false
+	number, first := e.runs, e.needsFirstResult
+	e.needsFirstResult = false
 	e.mu.Unlock()
 	began := q.clock.Monotonic()
 	rows, read, err := e.evaluate(q, first)
 	if err != nil { // the error may concern this client alone, so the next leader tries at once
 		e.mu.Lock()
-		e.attached = e.attached || first
+		e.needsFirstResult = e.needsFirstResult || first
 		e.mu.Unlock()
 		e.stale = true
 		if q.started && errcode.From(err).Code == errcode.QueueFull {
-			e.notBefore = q.clock.Monotonic() + queueRetry
+			e.notBefore = q.clock.Monotonic() + queueRetryInterval
 			return nil
 		}
 		e.requestRun()

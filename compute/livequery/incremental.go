@@ -14,27 +14,27 @@ import (
 )
 
 const (
-	// buildAbove is how many documents a run must read for a circuit to be worth its state.
-	buildAbove = 1000
+	// buildThreshold is how many documents a run must read to justify a circuit: the stateful, incremental form of a query.
+	buildThreshold = 1000
 	// buildFactor delays a build, which scans all sources, until the runs so far have read 1/buildFactor as many documents.
 	buildFactor = 10
 )
 
-// Choose returns the plan of the circuit that can keep a live query up to date, or else why the query is run again after changes.
-func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, because string) {
-	switch plan, because = circuit.CompileText(r.Text, r.Bind); {
+// Choose returns the plan of a circuit that maintains a live query, or else the reason why it must be rerun after each change.
+func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, reason string) {
+	switch plan, reason = circuit.CompileText(r.Text, r.Bind); {
 	case plan == nil:
 	case strong:
-		because = "it asks for strong reads"
+		reason = "it asks for strong reads"
 	case r.Options.FailOnWarning:
-		because = "it has the option failOnWarning"
+		reason = "it has the option failOnWarning"
 	case slices.ContainsFunc(plan.Collections, func(name string) bool { return strings.HasPrefix(name, "_") }):
-		because = "it reads a system collection"
+		reason = "it reads a system collection"
 	default:
-		because = circuitrunner.CheckSources(f, plan)
+		reason = circuitrunner.CheckSources(f, plan)
 	}
-	if because != "" {
-		return nil, because
+	if reason != "" {
+		return nil, reason
 	}
 	return plan, ""
 }
@@ -43,7 +43,7 @@ func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, becau
 type strategy struct {
 	circuit   *liveCircuit  // nil for none
 	scanned   int64         // documents that runs have read since the last build
-	failures  int           // of circuits
+	failures  int           // how many circuits have failed, for the backoff
 	notBefore time.Duration // the earliest next build, in monotonic time
 }
 
@@ -55,12 +55,12 @@ func (e *execution) evaluate(q *Query, first bool) (rows []string, read map[stri
 		if ready {
 			return rows, nil, nil
 		}
-		if err != nil { // if the query itself fails, the run says how
-			s.drop(q, err)
+		if err != nil { // if the query itself is at fault, the full run reports the error
+			s.dropCircuit(q, err)
 		}
 	}
 	rows, read, scanned, err := q.run()
-	if s.scanned += scanned; err == nil && s.circuit == nil && scanned > buildAbove && q.clock.Monotonic() >= s.notBefore {
+	if s.scanned += scanned; err == nil && s.circuit == nil && scanned > buildThreshold && q.clock.Monotonic() >= s.notBefore {
 		e.build(q)
 	}
 	return rows, read, err
@@ -76,7 +76,7 @@ func (e *execution) usesCircuit(q *Query, first bool) bool {
 	return readable
 }
 
-func (s *strategy) drop(q *Query, cause error) {
+func (s *strategy) dropCircuit(q *Query, cause error) {
 	if s.circuit = nil; !errors.Is(cause, circuitrunner.ErrRebuild) {
 		s.failures++
 		s.notBefore = q.clock.Monotonic() + backoff.Policy{Min: time.Minute, Max: time.Hour}.Delay(s.failures)
@@ -95,7 +95,7 @@ func (e *execution) build(q *Query) {
 		return
 	}
 	s.scanned, s.circuit = 0, &liveCircuit{fabric: f, plan: plan, quota: &q.registry.quota, tenant: e.key.Tenant,
-		requests: make(chan chan<- answer), ended: make(chan struct{})}
+		requests: make(chan chan<- circuitReply), done: make(chan struct{})}
 	go s.circuit.run(e.ctx, env)
 }
 
@@ -105,13 +105,13 @@ type liveCircuit struct {
 	plan     *circuit.Plan
 	quota    *quota
 	tenant   string
-	requests chan chan<- answer // has a receiver while the circuit is built and has no backlog
-	ended    chan struct{}
+	requests chan chan<- circuitReply // has a receiver while the circuit is built and has no backlog
+	done     chan struct{}
 	err      error // why it has ended
 }
 
-// answer has the present rows, unless the circuit could not compute them soon.
-type answer struct {
+// circuitReply has the current rows if ready is set. Otherwise the leader has to run the query.
+type circuitReply struct {
 	rows  []string
 	ready bool
 	err   error // ends the circuit
@@ -127,12 +127,12 @@ func (c *liveCircuit) readsViews() bool {
 
 // rows returns a result that includes all durable commits. An error says that the circuit has ended.
 func (c *liveCircuit) rows() (rows []string, ready bool, err error) {
-	reply := make(chan answer, 1)
+	reply := make(chan circuitReply, 1)
 	select {
 	case c.requests <- reply:
 		a := <-reply
 		return a.rows, a.ready, a.err
-	case <-c.ended:
+	case <-c.done:
 		return nil, false, c.err
 	default:
 		return nil, false, nil
@@ -140,8 +140,8 @@ func (c *liveCircuit) rows() (rows []string, ready bool, err error) {
 }
 
 func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
-	defer close(c.ended)
-	s := &scratch{quota: c.quota, tenant: c.tenant, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
+	defer close(c.done)
+	s := &scratchSink{quota: c.quota, tenant: c.tenant, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
 	defer s.close(ctx)
 	if s.table, c.err = circuitrunner.OpenTable(c.fabric, s.id); c.err != nil {
 		return
@@ -158,9 +158,9 @@ func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
 func (c *liveCircuit) catchUp(ctx context.Context, runner *circuitrunner.Runner) (err error) {
 	for current := false; !current && err == nil; {
 		select {
-		case c.quota.building <- struct{}{}:
+		case c.quota.buildSlots <- struct{}{}:
 			current, err = c.advance(ctx, runner)
-			<-c.quota.building
+			<-c.quota.buildSlots
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -169,31 +169,31 @@ func (c *liveCircuit) catchUp(ctx context.Context, runner *circuitrunner.Runner)
 }
 
 // serve answers the leader. It returns nil when the circuit has a backlog.
-func (c *liveCircuit) serve(ctx context.Context, runner *circuitrunner.Runner, s *scratch) error {
+func (c *liveCircuit) serve(ctx context.Context, runner *circuitrunner.Runner, s *scratchSink) error {
 	for {
 		select {
 		case reply := <-c.requests:
 			current, err := c.advance(ctx, runner)
 			if !current || len(s.rows) > maxRows || s.bytes > maxBytes {
-				reply <- answer{err: err}
+				reply <- circuitReply{err: err}
 				return err
 			}
-			reply <- answer{rows: slices.Clone(s.rows), ready: true}
+			reply <- circuitReply{rows: slices.Clone(s.rows), ready: true}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// advance takes a few steps, and reports whether the result then has all that was durable before them.
+// advance runs a bounded number of steps, and reports whether the result then includes all commits that were durable before the call.
 func (c *liveCircuit) advance(ctx context.Context, runner *circuitrunner.Runner) (current bool, err error) {
-	const steps = 8
+	const maxSteps = 8
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	wanted := c.fabric.NewestOrder()
-	for i := 0; i < steps && !current && err == nil; i++ {
+	for i := 0; i < maxSteps && !current && err == nil; i++ {
 		_, err = runner.Step(ctx)
-		current = err == nil && runner.Exact() && runner.Feed.Read() >= wanted
+		current = err == nil && runner.Exact() && runner.Feed.LastOrder() >= wanted
 	}
 	return current, err
 }

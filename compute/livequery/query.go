@@ -70,10 +70,10 @@ type Query struct {
 	execution *execution
 	closed    bool
 
-	seen    uint64   // results with numbers up to this one are not delivered
-	rows    []string // the result that the client has
-	base    uint64   // its number, or 0 if it is not a result of this execution
-	started bool     // the whole result was delivered
+	lastSeenRun uint64   // the results of runs up to this one are not delivered
+	rows        []string // the result that the client has
+	baseRun     uint64   // the run that produced rows, or 0 if it belongs to another execution
+	started     bool     // the whole result was delivered
 }
 
 // Open begins a live query, which ends with ctx. The query first runs in Next.
@@ -100,7 +100,7 @@ func (q *Query) Next(ctx context.Context) (Message, error) {
 // next is one attempt of Next; ctx also ends when the caller's scope may have changed. It checks the scope after it has a result or an
 // error, because a run may have read data that was written after the scope changed.
 func (q *Query) next(ctx context.Context) (Message, error) {
-	var failed error
+	var leadErr error
 	for {
 		var newest result
 		var changed <-chan struct{}
@@ -112,11 +112,11 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 		case err != nil:
 			return Message{}, err
 		case moved:
-			failed = nil
+			leadErr = nil
 			continue
-		case failed != nil:
-			return Message{}, failed
-		case newest.number > q.seen:
+		case leadErr != nil:
+			return Message{}, leadErr
+		case newest.number > q.lastSeenRun:
 			if m := q.deliver(&newest); m.Whole || len(m.Changes) > 0 {
 				return m, nil
 			}
@@ -125,7 +125,7 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 		select {
 		case <-changed:
 		case q.execution.leader <- struct{}{}:
-			failed = q.execution.lead(ctx, q)
+			leadErr = q.execution.lead(ctx, q)
 			<-q.execution.leader
 		case <-ctx.Done():
 			return Message{}, ctx.Err()
@@ -148,9 +148,9 @@ func (q *Query) followScope() (moved bool, err error) {
 func (q *Query) deliver(r *result) Message {
 	m := Message{Whole: true, Rows: r.rows}
 	if q.started {
-		m = Message{Changes: r.changesSince(q.base, q.rows)}
+		m = Message{Changes: r.changesSince(q.baseRun, q.rows)}
 	}
-	q.seen, q.base, q.rows, q.started = r.number, r.number, r.rows, true
+	q.lastSeenRun, q.baseRun, q.rows, q.started = r.number, r.number, r.rows, true
 	return m
 }
 

@@ -52,9 +52,9 @@ func (r *Registry) attach(q *Query, scope Scope) error {
 	}
 	e.refs++
 	r.release(q.execution)
-	q.execution, q.key, q.base = e, key, 0
+	q.execution, q.key, q.baseRun = e, key, 0
 	e.mu.Lock()
-	q.seen, e.attached = e.runs, true // an earlier run may lack what the client has written
+	q.lastSeenRun, e.needsFirstResult = e.runs, true // an earlier run may lack what the client has written
 	e.mu.Unlock()
 	e.requestRun()
 	return nil

@@ -12,10 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limits for all live queries of a location.
+// Limits for the circuits (incremental executions) of all live queries of a location.
 const (
-	maxCircuits = 256
-	maxBuilding = 2
+	maxCircuits         = 256
+	maxConcurrentBuilds = 2
 )
 
 // A circuit keeps changed cells in memory up to these limits. Steps are limited too, because cells that are added and deleted again
@@ -27,10 +27,10 @@ const (
 
 var errResultTooLarge = errors.New("the result is too large for a live query")
 
-// quota accounts for the circuits of a location. A tenant may take as much as it leaves free, so later tenants find room without
-// waiting for a query to close. The zero value is ready for concurrent use.
+// quota accounts for the circuits of a location. A tenant may use at most as much as remains free, so later tenants find room
+// without waiting for a query to close. The zero value is ready for concurrent use.
 type quota struct {
-	building chan struct{} // holds an element for each circuit that works in the background
+	buildSlots chan struct{} // a semaphore for the circuits that build or catch up in the background
 
 	mu      sync.Mutex
 	total   usage
@@ -42,12 +42,12 @@ type usage struct {
 	bytes    int64 // of their tables
 }
 
-// admit counts a new circuit, unless the tenant has its share.
+// admit counts a new circuit. It returns false if the tenant has used up its share.
 func (q *quota) admit(tenant string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.building == nil {
-		q.building, q.tenants = make(chan struct{}, maxBuilding), map[string]usage{}
+	if q.buildSlots == nil {
+		q.buildSlots, q.tenants = make(chan struct{}, maxConcurrentBuilds), map[string]usage{}
 	}
 	if q.tenants[tenant].circuits >= maxCircuits-q.total.circuits {
 		return false
@@ -64,8 +64,8 @@ func (q *quota) grow(tenant string, bytes, limit int64) bool {
 	return q.tenants[tenant].bytes <= limit-q.total.bytes
 }
 
-// leave undoes admit for a circuit whose table had this size.
-func (q *quota) leave(tenant string, bytes int64) {
+// release undoes admit for a circuit whose table had this size.
+func (q *quota) release(tenant string, bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.addLocked(tenant, -1, -bytes); q.tenants[tenant].circuits == 0 {
@@ -79,21 +79,21 @@ func (q *quota) addLocked(tenant string, circuits int, bytes int64) {
 	q.total = usage{q.total.circuits + circuits, q.total.bytes + bytes}
 }
 
-// scratch is the circuitrunner.Sink of a live query. It has the result in memory, and the cells in a scratch table.
-type scratch struct {
-	fabric    *fabric.Fabric
-	quota     *quota
-	tenant    string
-	id        fabric.TableID
-	table     *circuitrunner.Table
-	accounted int64 // the size of the table as the quota knows it
-	steps     int   // since the last commit
+// scratchSink is the circuitrunner.Sink of a live query. It has the result in memory, and the cells in a scratch table.
+type scratchSink struct {
+	fabric       *fabric.Fabric
+	quota        *quota
+	tenant       string
+	id           fabric.TableID
+	table        *circuitrunner.Table
+	chargedBytes int64 // the size of the table that is charged to the quota
+	steps        int   // since the last commit
 
 	ids, rows      []string // sorted by ID
 	idBytes, bytes int
 }
 
-func (s *scratch) Change(c circuit.Change) error {
+func (s *scratchSink) Change(c circuit.Change) error {
 	at, found := slices.BinarySearch(s.ids, c.ID)
 	switch {
 	case found != (c.Weight < 0):
@@ -112,14 +112,14 @@ func (s *scratch) Change(c circuit.Change) error {
 	return nil
 }
 
-func (s *scratch) Failure(f circuit.Failure) error { return f.Err }
+func (s *scratchSink) Failure(f circuit.Failure) error { return f.Err }
 
-func (s *scratch) Pending() (rows, bytes int) { return 0, 0 }
+func (s *scratchSink) Pending() (rows, bytes int) { return 0, 0 }
 
-func (s *scratch) Commit(ctx context.Context, p circuitrunner.Progress) error {
-	growth := s.table.Bytes() - s.accounted
-	if s.accounted += growth; !s.quota.grow(s.tenant, growth, s.fabric.Streams().Tables().MaxBytes()) && growth > 0 {
-		return circuitrunner.ErrNoRoom
+func (s *scratchSink) Commit(ctx context.Context, p circuitrunner.Progress) error {
+	growth := s.table.Bytes() - s.chargedBytes
+	if s.chargedBytes += growth; !s.quota.grow(s.tenant, growth, s.fabric.Streams().Tables().MaxBytes()) && growth > 0 {
+		return circuitrunner.ErrStateTooLarge
 	}
 	if s.steps++; p.Exact && s.steps < spillSteps && s.table.DirtyBytes() < spillBytes && !s.table.Full() {
 		return nil
@@ -129,9 +129,9 @@ func (s *scratch) Commit(ctx context.Context, p circuitrunner.Progress) error {
 	return s.table.Commit(ctx, nil)
 }
 
-func (s *scratch) close(ctx context.Context) {
+func (s *scratchSink) close(ctx context.Context) {
 	_ = circuitrunner.DropTable(context.WithoutCancel(ctx), s.fabric, s.id) // otherwise the next start of the fabric deletes it
-	s.quota.leave(s.tenant, s.accounted)
+	s.quota.release(s.tenant, s.chargedBytes)
 }
 
 // StateBytes returns the size of the state tables that live queries have in a fabric.

@@ -26,7 +26,7 @@ func TestATenantLeavesBytesForOthers(t *testing.T) {
 	if q.grow("a", 1, limit) {
 		t.Error("a tenant gets more than its share")
 	}
-	if q.leave("a", 51); !q.grow("b", 25, limit) || len(q.tenants) != 1 {
+	if q.release("a", 51); !q.grow("b", 25, limit) || len(q.tenants) != 1 {
 		t.Errorf("a closed circuit still counts: %+v", q.tenants)
 	}
 }

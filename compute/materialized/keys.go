@@ -31,18 +31,18 @@ func Row(v value.Value) value.Value {
 	return v
 }
 
-// Numbered returns the key of one row of a document that produces several rows.
-func Numbered(document string, number int) string {
+// NumberedKey returns the key of one row of a document that produces several rows.
+func NumberedKey(document string, number int) string {
 	suffix := ":" + strconv.Itoa(number)
 	if len(document)+len(suffix) > maxKeyBytes {
-		return hashed(document) + suffix
+		return hashKey(document) + suffix
 	}
 	return document + suffix
 }
 
-// hashed replaces a text that is too long for a key. The result cannot collide with an escaped text, because escape encodes the
+// hashKey replaces a text that is too long for a key. The result cannot collide with an escaped text, because escape encodes the
 // dollar sign.
-func hashed(text string) string {
+func hashKey(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return "$" + hex.EncodeToString(sum[:16])
 }
@@ -58,7 +58,7 @@ func GroupKey(values []value.Value) string {
 	}
 	key := strings.Join(parts, ":")
 	if len(key) > maxKeyBytes {
-		return hashed(key)
+		return hashKey(key)
 	}
 	return key
 }
@@ -77,12 +77,12 @@ func groupPart(v value.Value, multiPart bool) string {
 
 // escape writes bytes that keys cannot have, or that have a meaning in them, as %XX.
 func escape(s string, multiPart bool) string {
-	const plain = "_-.@()+,=;!*'"
+	const unescaped = "_-.@()+,=;!*'"
 	var out strings.Builder
 	for i := range len(s) {
 		c := s[i]
 		switch {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', strings.IndexByte(plain, c) >= 0, c == ':' && !multiPart:
+		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', strings.IndexByte(unescaped, c) >= 0, c == ':' && !multiPart:
 			out.WriteByte(c)
 		default:
 			out.WriteString("%" + strings.ToUpper(hex.EncodeToString([]byte{c})))
@@ -103,7 +103,7 @@ func (k *ResultKeys) Next(row value.Value) string {
 	key, _ := resultKey(row)
 	unique := key
 	for n := 2; k.taken[unique]; n++ {
-		unique = Numbered(key, n)
+		unique = NumberedKey(key, n)
 	}
 	k.taken[unique] = true
 	return unique
@@ -114,12 +114,12 @@ func resultKey(row value.Value) (key string, explicit bool) {
 	keyField, _ := row.Get("_key")
 	switch key = keyField.Str(); {
 	case key == "":
-		return hashed(string(value.AppendJSON(nil, row)))[1:], false
+		return hashKey(string(value.AppendJSON(nil, row)))[1:], false
 	case strings.Trim(key, keyAlphabet) != "":
 		key = escape(key, false)
 	}
 	if len(key) > maxKeyBytes {
-		key = hashed(key)
+		key = hashKey(key)
 	}
 	return strings.Clone(key), true
 }

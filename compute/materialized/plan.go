@@ -26,7 +26,7 @@ import (
 type Plan struct {
 	Circuit       *circuit.Plan // nil if the query needs full refreshes
 	RefreshReason string        // why it needs them
-	keys          keyOrigin
+	keys          keySource
 
 	Reads         []string // the collections that the text names
 	Everything    bool     // a function such as DOCUMENT can read any collection
@@ -34,8 +34,9 @@ type Plan struct {
 	TimeDependent bool     // the result depends on the time
 }
 
-// Simple reports whether each row has the key of its document or group. A full refresh would give it another one.
-func (p *Plan) Simple() bool { return p.keys != fromResult }
+// HasSourceKeys reports whether each row has the key of its source document or group, as in a simple query (see simpleQuery). A
+// full refresh would assign different keys.
+func (p *Plan) HasSourceKeys() bool { return p.keys != fromResult }
 
 // maxQueryBytes limits the text of a materialized query.
 const maxQueryBytes = 64 << 10

@@ -42,8 +42,8 @@ func TestPlans(t *testing.T) {
 		case err != nil:
 			t.Errorf("%s: %v", text, err)
 		case because == "" || because == keyedByResult:
-			if p.Circuit == nil || p.Simple() != (because == "") {
-				t.Errorf("%s: simple is %v, the reason for refreshes %q", text, p.Simple(), p.RefreshReason)
+			if p.Circuit == nil || p.HasSourceKeys() != (because == "") {
+				t.Errorf("%s: simple is %v, the reason for refreshes %q", text, p.HasSourceKeys(), p.RefreshReason)
 			}
 		case p.Circuit != nil || !strings.Contains(p.RefreshReason, because):
 			t.Errorf("%s: because %q; want a reason with %s", text, p.RefreshReason, because)

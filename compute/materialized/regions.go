@@ -15,7 +15,7 @@ func RegionKey(region, key string) string {
 		return key
 	}
 	if len(region)+len(":@")+len(key) > maxKeyBytes {
-		key = hashed(key)
+		key = hashKey(key)
 	}
 	return region + ":@" + key
 }

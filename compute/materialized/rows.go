@@ -19,7 +19,7 @@ import (
 //	duplicatesPrefix | key | 0 | row ID -> the row, if the key is its explicit _key
 const (
 	duplicatesPrefix = circuit.FreePrefix
-	// FreePrefix is the least first byte of the keys that neither the circuit nor Rows uses.
+	// FreePrefix divides the state table: neither the circuit nor Rows uses keys that begin with this byte or a higher one.
 	FreePrefix = duplicatesPrefix + 1
 )
 
@@ -29,8 +29,8 @@ const (
 	maxDuplicateBytes = 16 << 20
 )
 
-// ErrKeys says that only a full refresh can assign the keys of the rows.
-var ErrKeys = errors.New("the _key values of its rows collide")
+// ErrKeyCollision says that only a full refresh can assign the keys of the rows.
+var ErrKeyCollision = errors.New("the _key values of its rows collide")
 
 // Rows turns the changes of a plan's circuit into changes of documents.
 type Rows struct {
@@ -48,7 +48,7 @@ func (r *Rows) Change(c circuit.Change) error {
 	key := pair[0].Str()
 	switch r.Plan.keys {
 	case fromDocumentAndOrdinal:
-		key = Numbered(key, c.Ordinal)
+		key = NumberedKey(key, c.Ordinal)
 	case fromGroup:
 		var values []value.Value
 		for _, v := range pair[0].Items() {
@@ -56,11 +56,12 @@ func (r *Rows) Change(c circuit.Change) error {
 		}
 		key = GroupKey(values)
 	}
-	r.Write(strings.Clone(key), textAfter(pair[1], c.Weight))
+	r.Write(strings.Clone(key), documentText(pair[1], c.Weight))
 	return nil
 }
 
-func textAfter(row value.Value, weight int64) []byte {
+// documentText returns the JSON document of an added row, or nil for a retracted one.
+func documentText(row value.Value, weight int64) []byte {
 	if weight < 0 {
 		return nil
 	}
@@ -80,15 +81,15 @@ func nthKey(key string, n int) string {
 	if n == 1 {
 		return key
 	}
-	return Numbered(key, n)
+	return NumberedKey(key, n)
 }
 
 func (r *Rows) changeNumbered(c circuit.Change) error {
 	key, explicit := resultKey(c.Value)
 	before, wasExplicit := r.count(key)
 	after := before + int(c.Weight)
-	if before > 0 && explicit != wasExplicit || explicit && after > maxDuplicates || after > before && r.taken(key, after) {
-		return fmt.Errorf("%w: %s", ErrKeys, key)
+	if before > 0 && explicit != wasExplicit || explicit && after > maxDuplicates || after > before && r.collides(key, after) {
+		return fmt.Errorf("%w: %s", ErrKeyCollision, key)
 	}
 	switch {
 	case after == 0:
@@ -98,12 +99,12 @@ func (r *Rows) changeNumbered(c circuit.Change) error {
 	default:
 		r.Cells.Put(countCell(key), binary.AppendVarint(nil, -int64(after)))
 	}
-	text, last := textAfter(c.Value, c.Weight), max(before, after)
+	text, last := documentText(c.Value, c.Weight), max(before, after)
 	if r.Write(nthKey(key, last), text); !explicit { // rows with one hash are equal
 		return nil
 	}
-	space := append(countCell(key), 0)
-	if cell := append(space, c.ID...); text == nil {
+	cellPrefix := append(countCell(key), 0)
+	if cell := append(cellPrefix, c.ID...); text == nil {
 		r.Cells.Delete(cell)
 	} else {
 		r.Cells.Put(cell, text)
@@ -111,27 +112,27 @@ func (r *Rows) changeNumbered(c circuit.Change) error {
 	if last == 1 {
 		return nil
 	}
-	return r.renumber(key, space)
+	return r.renumber(key, cellPrefix)
 }
 
 // renumber writes all rows with the same explicit _key, in the order of the result.
-func (r *Rows) renumber(key string, space []byte) error {
+func (r *Rows) renumber(key string, cellPrefix []byte) error {
 	n, size := 0, 0
-	r.Cells.Scan(space, state.PrefixEnd(space), func(_, text []byte) bool {
+	r.Cells.Scan(cellPrefix, state.PrefixEnd(cellPrefix), func(_, text []byte) bool {
 		n, size = n+1, size+len(text)
 		r.Write(nthKey(key, n), append([]byte(nil), text...))
 		return size <= maxDuplicateBytes
 	})
 	if size > maxDuplicateBytes {
-		return fmt.Errorf("%w: %s", ErrKeys, key)
+		return fmt.Errorf("%w: %s", ErrKeyCollision, key)
 	}
 	return nil
 }
 
-// taken reports whether the nth row with a key would get the key of another row, as the second "a" and the first "a:2" do.
-func (r *Rows) taken(key string, n int) bool {
+// collides reports whether the nth row with a key would get the key of another row, as the second "a" and the first "a:2" do.
+func (r *Rows) collides(key string, n int) bool {
 	if n > 1 {
-		others, _ := r.count(Numbered(key, n))
+		others, _ := r.count(NumberedKey(key, n))
 		return others > 0
 	}
 	colon := strings.LastIndexByte(key, ':')

@@ -7,46 +7,46 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn"
 )
 
-// keyOrigin says where the rows of a query get their keys. Applications read rows by key, so it must never change for a query.
-type keyOrigin int
+// keySource says where the rows of a query get their keys. Applications read rows by key, so it must never change for a query.
+type keySource int
 
 const (
-	fromResult             keyOrigin = iota // see ResultKeys
+	fromResult             keySource = iota // see ResultKeys
 	fromDocument                            // the key of the source document
-	fromDocumentAndOrdinal                  // see Numbered
+	fromDocumentAndOrdinal                  // see NumberedKey
 	fromGroup                               // see GroupKey
 )
 
-// shape holds the parts of a simple query: one over a single collection that groups at most once.
-type shape struct {
+// simpleQuery holds the parts of a query over a single collection that groups at most once.
+type simpleQuery struct {
 	ops      []ast.Operation // without SORT and RETURN
 	document *ast.Variable
-	unnests  bool
+	unnests  bool // it also loops over an array
 	collect  *ast.Collect
-	last     *ast.Return
+	returnOp *ast.Return
 }
 
 // withKeys rewrites a simple query to return pairs: the values from which the key is derived, and the row. It returns other queries as they are.
-func withKeys(body *ast.Block) (*ast.Block, keyOrigin) {
-	s, simple := shapeOf(body)
+func withKeys(body *ast.Block) (*ast.Block, keySource) {
+	s, simple := asSimpleQuery(body)
 	if !simple {
 		return body, fromResult
 	}
-	explicitKey := keyMember(s.last.Expr)
+	explicitKey := keyMember(s.returnOp.Expr)
 	switch {
 	case s.collect != nil:
 		groups := s.collect.Groups
-		if s.last.Distinct || explicitKey != nil && (len(groups) != 1 || !ast.Same(explicitKey, ref(groups[0].Var))) {
+		if s.returnOp.Distinct || explicitKey != nil && (len(groups) != 1 || !ast.Same(explicitKey, ref(groups[0].Var))) {
 			return body, fromResult
 		}
 		values := &ast.Array{}
 		for _, g := range groups {
 			values.Items = append(values.Items, ref(g.Var))
 		}
-		return s.returning(values, s.last.Expr), fromGroup
-	case s.last.Distinct:
+		return s.returning(values, s.returnOp.Expr), fromGroup
+	case s.returnOp.Distinct:
 		row := &ast.Variable{}
-		s.ops = append(s.ops, &ast.Collect{Groups: []ast.Group{{Var: row, Expr: s.last.Expr}}})
+		s.ops = append(s.ops, &ast.Collect{Groups: []ast.Group{{Var: row, Expr: s.returnOp.Expr}}})
 		return s.returning(&ast.Array{Items: []ast.Expr{ref(row)}}, ref(row)), fromGroup
 	}
 	key := &ast.Attribute{Of: ref(s.document), Name: "_key"}
@@ -54,12 +54,12 @@ func withKeys(body *ast.Block) (*ast.Block, keyOrigin) {
 	case explicitKey != nil && (s.unnests || !ast.Same(explicitKey, key)):
 		return body, fromResult
 	case s.unnests:
-		return s.returning(key, s.last.Expr), fromDocumentAndOrdinal
+		return s.returning(key, s.returnOp.Expr), fromDocumentAndOrdinal
 	}
-	return s.returning(key, s.last.Expr), fromDocument
+	return s.returning(key, s.returnOp.Expr), fromDocument
 }
 
-func shapeOf(body *ast.Block) (s shape, simple bool) {
+func asSimpleQuery(body *ast.Block) (s simpleQuery, simple bool) {
 	for _, o := range body.Ops {
 		switch o := o.(type) {
 		case *ast.For:
@@ -72,7 +72,7 @@ func shapeOf(body *ast.Block) (s shape, simple bool) {
 				s.unnests = true
 			}
 		case *ast.Collect:
-			if s.collect != nil || slices.ContainsFunc(o.Aggregates, func(a ast.Aggregate) bool { return !isSimple(a) }) {
+			if s.collect != nil || slices.ContainsFunc(o.Aggregates, func(a ast.Aggregate) bool { return !isSimpleAggregate(a) }) {
 				return s, false
 			}
 			s.collect = o
@@ -80,7 +80,7 @@ func shapeOf(body *ast.Block) (s shape, simple bool) {
 		case *ast.Sort: // the rows are found by key, and have no other order
 			continue
 		case *ast.Return:
-			s.last = o
+			s.returnOp = o
 			return s, s.document != nil
 		default:
 			return s, false
@@ -90,12 +90,12 @@ func shapeOf(body *ast.Block) (s shape, simple bool) {
 	return s, false
 }
 
-func isSimple(a ast.Aggregate) bool {
+func isSimpleAggregate(a ast.Aggregate) bool {
 	f, _ := fn.LookupAggregate(a.Func)
 	return slices.Contains([]string{"LENGTH", "SUM", "AVERAGE", "MIN", "MAX"}, f.Name)
 }
 
-func (s *shape) returning(key, row ast.Expr) *ast.Block {
+func (s *simpleQuery) returning(key, row ast.Expr) *ast.Block {
 	return &ast.Block{Ops: append(s.ops, &ast.Return{Expr: &ast.Array{Items: []ast.Expr{key, row}}})}
 }
 

@@ -199,14 +199,14 @@ func TestReadsWaitAfterASnapshot(t *testing.T) {
 		p.pull(other)
 		other.install(p, 2)
 		settled()
-		if !other.views.Load().Behind("all") {
+		if !other.views.Load().IsBehind("all") {
 			p.Error("reads do not wait for the rebuild")
 		}
-		if catchUp(); other.views.Load().Behind("all") {
+		if catchUp(); other.views.Load().IsBehind("all") {
 			p.Error("reads wait after the rebuild")
 		}
 		other.put("orders", "b", `{}`)
-		if settled(); !other.views.Load().Behind("all") {
+		if settled(); !other.views.Load().IsBehind("all") {
 			p.Error("reads do not wait for a write")
 		}
 	})
@@ -232,7 +232,7 @@ func TestAReadThatWaitsAcrossASnapshotEnds(t *testing.T) {
 		if settled(); len(ended) > 0 {
 			p.Fatal("the read does not wait for the rebuild")
 		}
-		for other.views.Load().Behind("all") {
+		for other.views.Load().IsBehind("all") {
 			step()
 		}
 		if len(ended) == 0 {

@@ -21,7 +21,7 @@ const (
 
 // hasCollision reports whether a replicated collection has the name of a running view. The caller holds v.mu.
 func (v *Views) hasCollision(all *schema.Schema) bool {
-	for name := range v.open {
+	for name := range v.running {
 		if _, exists := all.Shared(name); exists {
 			return true
 		}
@@ -30,7 +30,7 @@ func (v *Views) hasCollision(all *schema.Schema) bool {
 }
 
 // resolveCollisions renames the materialized queries that have the name of a replicated collection.
-func (v *Views) resolveCollisions() (failed error) {
+func (v *Views) resolveCollisions() (errs error) {
 	f := v.cfg.Fabric
 	defined := Definitions(f)
 	for name := range defined {
@@ -43,23 +43,23 @@ func (v *Views) resolveCollisions() (failed error) {
 			return !query && !collection
 		})
 		if err := rename(v.ctx, f, name, newName); err != nil {
-			failed = errors.Join(failed, err)
+			errs = errors.Join(errs, err)
 			continue
 		}
-		v.cfg.Log.Warn("a materialized query has another name, as another location has made a collection with its name at the same moment",
+		v.cfg.Log.Warn("a materialized query was renamed, because another location concurrently created a collection with its name",
 			"fabric", f.Name(), "was", name, "name", newName)
 	}
-	return failed
+	return errs
 }
 
 // alternativeName appends collisionSuffix, and a number if necessary, to name, and returns the first result that is free.
-func alternativeName(name string, free func(string) bool) string {
+func alternativeName(name string, isFree func(string) bool) string {
 	for n := 1; ; n++ {
 		suffix := collisionSuffix
 		if n > 1 {
 			suffix += strconv.Itoa(n)
 		}
-		if newName := name[:min(len(name), maxNameBytes-len(suffix))] + suffix; free(newName) {
+		if newName := name[:min(len(name), maxNameBytes-len(suffix))] + suffix; isFree(newName) {
 			return newName
 		}
 	}

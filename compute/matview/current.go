@@ -12,16 +12,16 @@ import (
 // AwaitAll returns when the rows and state of every materialized query include all that was durable here at the time of the
 // call. Unlike Await, it waits for builds and full refreshes. The error names a query that has failed or is still behind.
 func (v *Views) AwaitAll(ctx context.Context) error {
-	const poll = 10 * time.Millisecond
+	const pollInterval = 10 * time.Millisecond
 	f := v.cfg.Fabric
 	core, order := f.Core(), f.NewestOrder()
 	v.wakeIdle()
 	for _, coll := range f.Schema().All() {
-		for coll.Derived && !v.includes(coll.Name, core, order) {
+		for coll.Derived && !v.isCaughtUp(coll.Name, core, order) {
 			if state, _ := v.State(coll.Name); state.Fault != "" { // its text may quote data
 				return fmt.Errorf("the materialized query %s has failed: repair or drop it", coll.Name)
 			}
-			if env.Sleep(ctx, v.cfg.Clock, poll) != nil {
+			if env.Sleep(ctx, v.cfg.Clock, pollInterval) != nil {
 				return fmt.Errorf("the materialized query %s is not up to date yet", coll.Name)
 			}
 		}
@@ -29,8 +29,8 @@ func (v *Views) AwaitAll(ctx context.Context) error {
 	return nil
 }
 
-// includes reports whether a query has all commit groups of a core up to order, or has no rows any more.
-func (v *Views) includes(name string, core *fabric.Core, order uint64) bool {
+// isCaughtUp reports whether a query's rows include all commit groups of core up to the sequence number order, or have been dropped.
+func (v *Views) isCaughtUp(name string, core *fabric.Core, order uint64) bool {
 	w := v.find(name)
 	if w == nil {
 		_, exists := v.cfg.Fabric.Collection(name)
@@ -39,7 +39,7 @@ func (v *Views) includes(name string, core *fabric.Core, order uint64) bool {
 	s := w.status
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.state.Complete && s.state.Fault == "" && s.core == core && (s.order >= order || s.watch != nil && !s.watch.Lacks(s.order, order))
+	return s.state.Complete && s.state.Fault == "" && s.core == core && (s.order >= order || s.watch != nil && !s.watch.MayHaveChanges(s.order, order))
 }
 
 // TableOf names the state table that goes with the rows of a materialized query.

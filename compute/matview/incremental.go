@@ -15,9 +15,9 @@ import (
 
 // fallback says why and for how long a view with a circuit uses full refreshes.
 type fallback struct {
-	because string
-	until   time.Duration // monotonic
-	count   int           // how often this has happened since the circuit's result was last exact
+	reason string
+	until  time.Duration // monotonic
+	count  int           // how often this has happened since the circuit's result was last exact
 }
 
 // runIncremental builds the rows and then applies each change of the sources. It returns nil when the view has to start over.
@@ -26,13 +26,13 @@ func (v *view) runIncremental(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch err := v.follow(ctx, id); {
+	switch err := v.runCircuit(ctx, id); {
 	case errors.Is(err, circuitrunner.ErrRebuild):
 		v.status.markIncomplete()
 		return circuitrunner.DropTable(ctx, v.fabric, id)
 	case errors.Is(err, circuit.ErrDamaged):
 		return errors.Join(err, circuitrunner.DropTable(ctx, v.fabric, id))
-	case errors.Is(err, materialized.ErrKeys), errors.Is(err, errRowFailed), errors.Is(err, circuitrunner.ErrNoRoom) && !v.plan.Simple():
+	case errors.Is(err, materialized.ErrKeyCollision), errors.Is(err, errRowFailed), errors.Is(err, circuitrunner.ErrStateTooLarge) && !v.plan.HasSourceKeys():
 		count := v.fallback.count + 1
 		delay := backoff.Policy{Min: time.Minute, Max: time.Hour}.Delay(count)
 		v.fallback = fallback{err.Error(), v.views.cfg.Clock.Monotonic() + delay, count}
@@ -42,8 +42,8 @@ func (v *view) runIncremental(ctx context.Context) error {
 	}
 }
 
-// follow runs the circuit until it fails.
-func (v *view) follow(ctx context.Context, id fabric.TableID) error {
+// runCircuit runs the circuit until it fails.
+func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 	watch, err := v.openWatch()
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (v *view) follow(ctx context.Context, id fabric.TableID) error {
 	if err != nil {
 		return err
 	}
-	v.status.update(func(s *State) { s.Fault, s.Complete = "", w.checkpoint.complete() })
+	v.status.update(func(s *State) { s.Fault, s.Complete = "", w.checkpoint.isComplete() })
 	for {
 		idle, err := runner.Step(ctx)
 		if err == nil && runner.Exact() && w.checkpoint.Staging {
@@ -67,7 +67,7 @@ func (v *view) follow(ctx context.Context, id fabric.TableID) error {
 		}
 		if err == nil && runner.Exact() {
 			v.fallback.count = 0
-			v.status.markCaughtUp(w.table.Core(), runner.Feed.Read())
+			v.status.markCaughtUp(w.table.Core(), runner.Feed.LastOrder())
 		}
 		if err == nil && idle {
 			err = v.waitForChanges(ctx, watch, runner.Feed)
@@ -88,7 +88,7 @@ func (v *view) openWatch() (*livequery.Watch, error) {
 	for _, name := range v.plan.Circuit.Collections {
 		sources[name] = true
 	}
-	watch.Narrow(v.reads(sources))
+	watch.Narrow(v.readSet(sources))
 	v.status.setWatch(watch)
 	return watch, nil
 }
@@ -98,9 +98,9 @@ func (v *view) waitForChanges(ctx context.Context, watch *livequery.Watch, feed 
 	select {
 	case <-watch.Changed():
 		return watch.Err()
-	case <-v.advance:
+	case <-v.wake:
 		return nil
-	case <-feed.Over():
+	case <-feed.Done():
 		return feed.Wait(ctx)
 	case <-ctx.Done():
 		return ctx.Err()

@@ -29,12 +29,12 @@ const (
 	// core.
 	cooldownFactor = 4
 	minCooldown    = 50 * time.Millisecond
-	// failedCooldown replaces minCooldown after a failure. The next refresh then waits for a change or for failedInterval.
+	// failedCooldown replaces minCooldown after a failure. The next refresh then waits for a change or for retryInterval.
 	failedCooldown = time.Second
-	// timedInterval is how often a query is refreshed whose result depends on the time.
-	timedInterval = 10 * time.Second
-	// failedInterval is how often a failed refresh is repeated without a change, since memory or disk may have been short.
-	failedInterval = time.Minute
+	// timeDependentInterval is how often a query is refreshed whose result depends on the time.
+	timeDependentInterval = 10 * time.Second
+	// retryInterval is how often a failed refresh is repeated without a change, since memory or disk may have been short.
+	retryInterval = time.Minute
 )
 
 // runRefreshes refreshes the rows whenever something that the query reads has changed. It returns nil when view.mode
@@ -50,7 +50,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 	defer watch.Close()
 	v.status.setWatch(watch)
 	clock := v.views.cfg.Clock
-	var reads map[string]bool
+	var watched map[string]bool
 	for {
 		if incremental, _ := v.mode(); incremental {
 			return nil
@@ -65,7 +65,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		<-v.views.cfg.RefreshSlots
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
 			v.fail(err)
-			err = v.waitUntilDue(ctx, watch, max(failedCooldown, cooldownFactor*(clock.Monotonic()-began)), failedInterval)
+			err = v.waitUntilDue(ctx, watch, max(failedCooldown, cooldownFactor*(clock.Monotonic()-began)), retryInterval)
 			if err == nil {
 				continue
 			}
@@ -78,15 +78,15 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		}
 		v.status.update(func(s *State) { s.Fault = "" })
 		v.status.markCaughtUp(core, order)
-		known := reads != nil
-		if grown := slices.ContainsFunc(slices.Collect(maps.Keys(read)), func(name string) bool { return !reads[name] }); grown || !known {
-			reads = read
-			watch.Narrow(v.reads(read))
-			if known {
+		wasNarrowed := watched != nil
+		if grown := slices.ContainsFunc(slices.Collect(maps.Keys(read)), func(name string) bool { return !watched[name] }); grown || !wasNarrowed {
+			watched = read
+			watch.Narrow(v.readSet(read))
+			if wasNarrowed {
 				continue // a collection that is read for the first time was not watched
 			}
 		}
-		if err := v.waitUntilDue(ctx, watch, max(minCooldown, cooldownFactor*(clock.Monotonic()-began)), timedInterval); err != nil {
+		if err := v.waitUntilDue(ctx, watch, max(minCooldown, cooldownFactor*(clock.Monotonic()-began)), timeDependentInterval); err != nil {
 			return err
 		}
 	}
@@ -103,8 +103,8 @@ func (v *view) dropCircuit(ctx context.Context) error {
 	return circuitrunner.DropTable(ctx, v.fabric, id)
 }
 
-// reads returns what to watch for a query that reads these collections.
-func (v *view) reads(names map[string]bool) live.Reads {
+// readSet returns what to watch for a query that reads these collections.
+func (v *view) readSet(names map[string]bool) live.Reads {
 	out := live.Reads{Everything: v.plan.Everything, Collections: map[string][]live.Condition{}}
 	conditions := live.ConditionsOf(v.definition.Query, value.Null())
 	for name := range names {
@@ -125,7 +125,7 @@ func (v *view) waitUntilDue(ctx context.Context, watch *livequery.Watch, cooldow
 		return ctx.Err()
 	}
 	var expired <-chan time.Time
-	if v.plan.TimeDependent || interval == failedInterval {
+	if v.plan.TimeDependent || interval == retryInterval {
 		timer.Reset(interval)
 		expired = timer.C()
 	}
@@ -141,7 +141,7 @@ func (v *view) waitUntilDue(ctx context.Context, watch *livequery.Watch, cooldow
 
 // refresh runs the query and writes the rows that differ from its result. It returns the collections that the query read.
 func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
-	result, read, err := v.result(ctx)
+	result, read, err := v.runQuery(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 		row, exists := result[d.Key]
 		switch {
 		case !exists:
-			writes = append(writes, v.remove(d.Key))
+			writes = append(writes, v.rowRemoval(d.Key))
 		case bytes.Equal(value.AppendJSON(nil, row), d.Text):
 			delete(result, d.Key)
 			return true
@@ -188,19 +188,19 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 	return read, nil
 }
 
-// result runs the query, and returns its rows by key and the collections that it read.
-func (v *view) result(ctx context.Context) (map[string]value.Value, map[string]bool, error) {
+// runQuery runs the query, and returns its rows by key and the collections that it read.
+func (v *view) runQuery(ctx context.Context) (map[string]value.Value, map[string]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	var mu sync.Mutex // a query reads on several goroutines
 	read := map[string]bool{}
 	c := &v.views.cfg
-	run, end, err := v.start(ctx, query.Request{Text: v.definition.Query, Fabric: c.Area, Store: v.views.visibleStore, Options: query.Options{Stream: true},
+	run, end, err := v.startQuery(ctx, query.Request{Text: v.definition.Query, Fabric: c.Area, Store: v.views.visibleStore, Options: query.Options{Stream: true},
 		Access: func(collection string, write bool) error {
 			if write {
 				return fmt.Errorf("a materialized query only reads, this one writes to %s", collection)
 			}
-			if v.unreadable(collection) {
+			if v.isUnreadable(collection) {
 				return fmt.Errorf("a materialized query cannot read %s", collection)
 			}
 			mu.Lock()
@@ -234,8 +234,8 @@ func (v *view) result(ctx context.Context) (map[string]value.Value, map[string]b
 	return out, read, nil
 }
 
-// start waits for the tenant's share of the processor and starts a query. Unless it fails, the caller must call end.
-func (v *view) start(ctx context.Context, r query.Request) (run *query.Execution, end func(), err error) {
+// startQuery waits for the tenant's share of the processor and starts a query. Unless it fails, the caller must call end.
+func (v *view) startQuery(ctx context.Context, r query.Request) (run *query.Execution, end func(), err error) {
 	turn, release := v.views.cfg.Turn(ctx)
 	r.Turn = turn
 	if run, err = v.views.cfg.Queries.Start(ctx, r); err != nil {

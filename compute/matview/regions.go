@@ -16,8 +16,8 @@ import (
 // A query over placed collections is maintained in each of their regions. The parent has its collection with a placement and no rows,
 // as it has for any placed collection, so reads are routed to the regions.
 
-// Place returns the placement of a query's rows, which is nil if it reads no placed collection.
-func Place(f *fabric.Fabric, text string) (*region.Placement, error) {
+// PlacementOf returns the placement of a query's rows, which is nil if it reads no placed collection.
+func PlacementOf(f *fabric.Fabric, text string) (*region.Placement, error) {
 	if !f.Schema().HasPlaced() {
 		return nil, nil
 	}
@@ -51,15 +51,15 @@ func (d *Definition) placement() string {
 	return d.Placement.String()
 }
 
-// defined returns the materialized queries that have a collection in this fabric or region.
-func (v *Views) defined() (map[string]Definition, error) {
-	parent, err := scope.Definitions(v.cfg.Fabric)
+// definitions returns the materialized queries that have a collection in this fabric or region.
+func (v *Views) definitions() (map[string]Definition, error) {
+	parent, err := scope.DefiningFabric(v.cfg.Fabric)
 	if err != nil {
 		return nil, err
 	}
 	all := Definitions(parent)
-	if here := v.cfg.Fabric.Scope.Region; here != "" {
-		maps.DeleteFunc(all, func(_ string, d Definition) bool { return d.Placement == nil || !d.Placement.Includes(here) })
+	if regionName := v.cfg.Fabric.Scope.Region; regionName != "" {
+		maps.DeleteFunc(all, func(_ string, d Definition) bool { return d.Placement == nil || !d.Placement.Includes(regionName) })
 	}
 	return all, nil
 }
@@ -81,12 +81,12 @@ func (v *Views) FollowParent(notify func()) {
 	})
 }
 
-// Unbuilt lists the materialized queries whose first rows a region still lacks. Their creation has waited only for the parent.
+// Unbuilt lists the materialized queries whose first build has not finished in this region. Creating a query waits only for the parent fabric.
 func (v *Views) Unbuilt() (names []string) {
 	if v.cfg.Fabric.Scope.Region == "" {
 		return nil
 	}
-	parent, err := scope.Definitions(v.cfg.Fabric)
+	parent, err := scope.DefiningFabric(v.cfg.Fabric)
 	if err != nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (v *Views) Unbuilt() (names []string) {
 	if v.built.Load() == catalogue {
 		return nil
 	}
-	defined, err := v.defined()
+	defined, err := v.definitions()
 	for name, d := range defined {
 		if w := v.find(name); w == nil || w.definition.Query != d.Query || !w.status.get().Complete {
 			names = append(names, name)
@@ -117,8 +117,8 @@ func (v *view) runInParent(ctx context.Context) error {
 	return nil
 }
 
-// checkCopied fails until a region has the definitions of the query's sources.
-func (v *view) checkCopied() error {
+// checkSourcesInRegion fails until the definitions of the query's source collections have been copied from the parent to the region.
+func (v *view) checkSourcesInRegion() error {
 	for _, name := range v.plan.Reads {
 		if v.definition.Placement != nil && scope.Placement(v.fabric, name) == nil {
 			return fmt.Errorf("the region does not have the collection %s yet", name)

@@ -79,25 +79,25 @@ func (s *status) markCaughtUp(core *fabric.Core, order uint64) {
 	s.wakeLocked()
 }
 
-// behind reports whether a reader that needs all commit groups up to order has to wait.
-func (s *status) behind(order uint64) bool {
+// isBehind reports whether a reader that needs all commit groups up to order has to wait.
+func (s *status) isBehind(order uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.behindLocked(order)
+	return s.isBehindLocked(order)
 }
 
-func (s *status) behindLocked(order uint64) bool {
+func (s *status) isBehindLocked(order uint64) bool {
 	awaitable := (s.state.Complete || s.rebuilding) && s.state.Incremental && s.state.Fault == ""
-	return awaitable && (s.core != s.fabric.Core() || s.order < order && (s.watch == nil || s.watch.Lacks(s.order, order)))
+	return awaitable && (s.core != s.fabric.Core() || s.order < order && (s.watch == nil || s.watch.MayHaveChanges(s.order, order)))
 }
 
-// awaitOrder returns when behind is false for an order of a core.
+// awaitOrder waits until isBehind is false for the commit group of core that has the sequence number order.
 func (s *status) awaitOrder(ctx context.Context, core *fabric.Core, order uint64) error {
 	caughtUp := func() bool {
 		if s.fabric.Core() != core {
 			order = 0 // a snapshot has restarted the numbers, and the rebuild covers all earlier writes
 		}
-		return !s.behindLocked(order)
+		return !s.isBehindLocked(order)
 	}
 	s.mu.Lock()
 	watch, behind := s.watch, !caughtUp()
@@ -115,11 +115,11 @@ func (s *status) awaitBuilt(ctx context.Context) error {
 	return s.await(ctx, func() bool { return s.state.Complete || s.state.Fault != "" })
 }
 
-// await returns when holds is true or the view has ended. It calls holds under s.mu.
-func (s *status) await(ctx context.Context, holds func() bool) error {
+// await returns when condition is true or the view has ended. It calls condition under s.mu.
+func (s *status) await(ctx context.Context, condition func() bool) error {
 	for {
 		s.mu.Lock()
-		ok, changed := holds(), s.changed
+		ok, changed := condition(), s.changed
 		s.mu.Unlock()
 		if ok {
 			return nil

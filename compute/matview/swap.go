@@ -19,7 +19,7 @@ func (w *writer) swap(ctx context.Context) error {
 	for from := stagedCell(""); from != nil; {
 		var next []byte
 		w.table.Scan(from, end, func(key, text []byte) bool {
-			if w.addPending(string(key[1:]), bytes.Clone(text)); w.full() {
+			if w.addPending(string(key[1:]), bytes.Clone(text)); w.isFull() {
 				next = append(bytes.Clone(key), 0)
 			}
 			return next == nil
@@ -56,7 +56,7 @@ func (w *writer) removeUnstaged(ctx context.Context) error {
 	}
 }
 
-// storedKeys returns the keys of the next rows in the collection: at most limit, and about one part by size.
+// storedKeys returns the keys of the next rows in the collection. It stops at limit rows, or once they reach circuitrunner.PartBytes.
 func (w *writer) storedKeys(after string, limit int) (keys []string, err error) {
 	snapshot := w.view.fabric.View()
 	defer func() { _ = snapshot.Close() }() // it was only read
@@ -68,12 +68,12 @@ func (w *writer) storedKeys(after string, limit int) (keys []string, err error) 
 	return keys, err
 }
 
-func (w *writer) full() bool {
+func (w *writer) isFull() bool {
 	return len(w.pending) >= circuitrunner.PartRows || w.pendingBytes >= circuitrunner.PartBytes
 }
 
 func (w *writer) commitIfFull(ctx context.Context) error {
-	if !w.full() {
+	if !w.isFull() {
 		return ctx.Err()
 	}
 	return w.commitPending(ctx)

@@ -32,7 +32,7 @@ type view struct {
 	ctx        context.Context
 	stop       context.CancelFunc
 	status     *status
-	advance    chan struct{} // holds an element when an idle view has to read the log
+	wake       chan struct{} // holds an element when an idle view has to read the log
 
 	// Only the goroutine of the view uses these.
 	skipped  map[string]string // the reason for each skipped document or row
@@ -44,7 +44,7 @@ type view struct {
 
 // startView starts the goroutine that maintains a materialized query.
 func (v *Views) startView(name string, d Definition) *view {
-	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(v.cfg.Fabric), advance: make(chan struct{}, 1), indexes: d.Indexes}
+	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(v.cfg.Fabric), wake: make(chan struct{}, 1), indexes: d.Indexes}
 	w.ctx, w.stop = context.WithCancel(v.ctx)
 	v.work.Go(func() {
 		defer close(w.status.done)
@@ -63,7 +63,7 @@ func (v *view) run() {
 		if v.definition.Placement != nil && v.fabric.Scope.Region == "" {
 			return v.runInParent(ctx)
 		}
-		err = v.checkCopied()
+		err = v.checkSourcesInRegion()
 		// The view starts over when a snapshot has replaced the fabric, or the source has changed its kind.
 		for ctx.Err() == nil && (err == nil || fabric.CodeOf(err) == fabric.HistoryGone) {
 			incremental, reason := v.mode()
@@ -91,17 +91,17 @@ func (v *view) mode() (incremental bool, reason string) {
 		return false, v.plan.RefreshReason
 	}
 	if v.fallback.count > 0 && v.views.cfg.Clock.Monotonic() < v.fallback.until {
-		return false, v.fallback.because
+		return false, v.fallback.reason
 	}
-	if i := slices.IndexFunc(v.plan.Circuit.Collections, v.unreadable); i >= 0 {
+	if i := slices.IndexFunc(v.plan.Circuit.Collections, v.isUnreadable); i >= 0 {
 		return false, "it cannot read " + v.plan.Circuit.Collections[i]
 	}
 	reason = circuitrunner.CheckSources(v.fabric, v.plan.Circuit)
 	return reason == "", reason
 }
 
-// unreadable reports whether materialized queries must not read a collection.
-func (v *view) unreadable(collection string) bool {
+// isUnreadable reports whether materialized queries must not read a collection.
+func (v *view) isUnreadable(collection string) bool {
 	coll, exists := v.fabric.Collection(collection)
 	return v.views.cfg.Hidden(collection) || exists && (coll.Derived || coll.Placement != nil && v.fabric.Scope.Region == "")
 }
@@ -182,18 +182,18 @@ func (v *view) reconcileIndexes(ctx context.Context) error {
 	if !exists {
 		return nil
 	}
-	var failed error
+	var errs error
 	for _, x := range coll.Indexes {
 		if _, ok := wanted[x.Name]; !ok {
 			_, err := v.fabric.DropIndex(ctx, v.name, x.Name)
-			failed = errors.Join(failed, err)
+			errs = errors.Join(errs, err)
 		}
 	}
 	for name, x := range wanted {
 		if _, exists := coll.IndexNamed(name); !exists {
 			_, _, err := v.fabric.CreateIndex(ctx, v.name, x)
-			failed = errors.Join(failed, err)
+			errs = errors.Join(errs, err)
 		}
 	}
-	return failed
+	return errs
 }

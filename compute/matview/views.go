@@ -52,8 +52,8 @@ type Config struct {
 	Area    string                       // identifies the fabric in the query engine
 	Queries *query.Engine                // its limits apply to each maintenance step
 	Hidden  func(collection string) bool // names collections that no query reads; nil for none
-	// Turn waits for a share of the processor, which the tenant pays for. The function end gets the time that was already charged
-	// through the turn. Nil means no waiting.
+	// Turn waits for a CPU slot, whose time is charged to the tenant. end releases it, and takes the time that was already charged
+	// through turn. Nil means no waiting.
 	Turn         func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
 	CheckGrowth  func() error  // fails while the tenant stores so much that views must not grow; nil for no limit
 	RefreshSlots chan struct{} // limits the full refreshes of the location; nil allows MaxRefreshes for this fabric
@@ -76,7 +76,7 @@ type Views struct {
 	work         sync.WaitGroup
 
 	mu      sync.Mutex
-	open    map[string]*view
+	running map[string]*view
 	changed chan struct{} // closed after each reconcile
 	started bool
 	closed  bool
@@ -96,7 +96,7 @@ func New(cfg Config) *Views {
 	if cfg.RefreshSlots == nil {
 		cfg.RefreshSlots = make(chan struct{}, MaxRefreshes)
 	}
-	v := &Views{cfg: cfg, dirty: make(chan struct{}, 1), open: map[string]*view{}, changed: make(chan struct{})}
+	v := &Views{cfg: cfg, dirty: make(chan struct{}, 1), running: map[string]*view{}, changed: make(chan struct{})}
 	v.watches.Ignore = func(name string) bool { // a query that watches everything must not be woken by derived rows
 		coll, exists := cfg.Fabric.Collection(name)
 		return exists && coll.Derived
@@ -114,7 +114,7 @@ func (v *Views) Notify() {
 	if v.schema.Swap(all) == all {
 		return
 	}
-	parent, err := scope.Definitions(v.cfg.Fabric)
+	parent, err := scope.DefiningFabric(v.cfg.Fabric)
 	if err != nil {
 		return // FollowParent notifies when the parent is back
 	}
@@ -141,9 +141,9 @@ const advanceEveryGroups = 100
 func (v *Views) wakeIdle() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, w := range v.open {
+	for _, w := range v.running {
 		select {
-		case w.advance <- struct{}{}:
+		case w.wake <- struct{}{}:
 		default:
 		}
 	}
@@ -181,17 +181,17 @@ func (v *Views) reconcile() (done bool) {
 		v.cfg.Log.Warn("a materialized query hides the documents of a collection with the same name", "fabric", v.cfg.Fabric.Name(), "error", err)
 	}
 	done = err == nil
-	defined, err := v.defined()
+	defined, err := v.definitions()
 	if err != nil {
 		return false
 	}
 	v.mu.Lock()
 	var ended []*view
-	for name, w := range v.open {
+	for name, w := range v.running {
 		if d, ok := defined[name]; !ok || d.Query != w.definition.Query || d.placement() != w.definition.placement() {
 			w.stop()
 			ended = append(ended, w)
-			delete(v.open, name)
+			delete(v.running, name)
 		}
 	}
 	v.mu.Unlock()
@@ -210,7 +210,7 @@ func (v *Views) reconcile() (done bool) {
 		}
 		w = v.startView(name, d)
 		v.mu.Lock()
-		v.open[name] = w
+		v.running[name] = w
 		v.mu.Unlock()
 	}
 	v.mu.Lock()
@@ -226,7 +226,7 @@ func (v *Views) dropObsolete(defined map[string]Definition) error {
 	snapshot := v.cfg.Fabric.View()
 	all := snapshot.Collections()
 	_ = snapshot.Close() // it was only read
-	var failed error
+	var errs error
 	for i := range all {
 		coll := &all[i]
 		if !coll.Derived {
@@ -237,17 +237,17 @@ func (v *Views) dropObsolete(defined map[string]Definition) error {
 		}
 		err := v.cfg.Fabric.SchemaUpdate(v.ctx, fabric.DropCollection(coll.Name))
 		if fabric.CodeOf(err) != fabric.CollectionNotFound {
-			failed = errors.Join(failed, err)
+			errs = errors.Join(errs, err)
 		}
 	}
-	return failed
+	return errs
 }
 
 // find returns the view of a name, or nil.
 func (v *Views) find(name string) *view {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.open[name]
+	return v.running[name]
 }
 
 // State returns the state of a materialized query at this location, or false if its maintenance has not begun.
@@ -259,10 +259,10 @@ func (v *Views) State(name string) (State, bool) {
 	return w.status.get(), true
 }
 
-// Behind reports whether Await would wait for a materialized query.
-func (v *Views) Behind(name string) bool {
+// IsBehind reports whether Await would wait for a materialized query.
+func (v *Views) IsBehind(name string) bool {
 	w := v.find(name)
-	return w != nil && w.status.behind(v.cfg.Fabric.NewestOrder()) || slices.Contains(v.Unbuilt(), name)
+	return w != nil && w.status.isBehind(v.cfg.Fabric.NewestOrder()) || slices.Contains(v.Unbuilt(), name)
 }
 
 // AllBehind lists the materialized queries that Await would wait for.
@@ -271,8 +271,8 @@ func (v *Views) AllBehind() (names []string) {
 	newest := v.cfg.Fabric.NewestOrder()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for name, w := range v.open {
-		if w.status.behind(newest) {
+	for name, w := range v.running {
+		if w.status.isBehind(newest) {
 			names = append(names, name)
 		}
 	}
@@ -303,7 +303,7 @@ func (v *Views) Await(ctx context.Context, names []string) error {
 func (v *Views) AwaitBuilt(ctx context.Context, name string) error {
 	for {
 		w, changed := v.findAndWatch(name)
-		all, err := v.defined()
+		all, err := v.definitions()
 		d, defined := all[name]
 		if !defined {
 			return err
@@ -342,5 +342,5 @@ func (v *Views) AwaitDropped(ctx context.Context, name string) error {
 func (v *Views) findAndWatch(name string) (*view, <-chan struct{}) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.open[name], v.changed
+	return v.running[name], v.changed
 }

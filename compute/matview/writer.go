@@ -38,7 +38,7 @@ type checkpoint struct {
 	Skipped map[string]string `json:"skipped"`
 }
 
-func (c *checkpoint) complete() bool { return c.Exact && !c.Staging }
+func (c *checkpoint) isComplete() bool { return c.Exact && !c.Staging }
 
 // writer stores the result of a circuit as the rows of a view.
 type writer struct {
@@ -104,7 +104,7 @@ func (w *writer) Failure(f circuit.Failure) error {
 	switch {
 	case f.Err == nil:
 		w.view.clearSkipped(label)
-	case w.Plan.Simple():
+	case w.Plan.HasSourceKeys():
 		w.view.markSkipped(label, f.Err)
 	default:
 		return fmt.Errorf("%w: %w", errRowFailed, f.Err)
@@ -165,7 +165,7 @@ func (w *writer) takePending() (writes []fabric.Write, growth int64, err error) 
 		case bytes.Equal(text, stored.Text):
 			v.clearSkipped(rowLabel(key))
 		case text == nil:
-			writes = append(writes, v.remove(key))
+			writes = append(writes, v.rowRemoval(key))
 		default:
 			writes = append(writes, fabric.NewWrite(fabric.Upsert, v.name, key, value.Lazy(text)))
 		}
@@ -176,13 +176,13 @@ func (w *writer) takePending() (writes []fabric.Write, growth int64, err error) 
 
 func rowLabel(key string) string { return "the row " + key }
 
-func (v *view) remove(key string) fabric.Write {
+func (v *view) rowRemoval(key string) fabric.Write {
 	w := fabric.NewWrite(fabric.Remove, v.name, key, value.Null())
 	w.IgnoreAbsent = true
 	return w
 }
 
-// commitRows calls commit until the fabric takes the writes. It replaces each row that cannot be stored by its removal.
+// commitRows calls commit until the fabric accepts the writes. It replaces each row that cannot be stored by its removal, and marks it as skipped.
 func (v *view) commitRows(writes []fabric.Write, commit func() error) error {
 	for i := 0; i < len(writes) && len(v.skipped) > 0; i++ {
 		v.clearSkipped(rowLabel(writes[i].Key))
@@ -196,7 +196,7 @@ func (v *view) commitRows(writes []fabric.Write, commit func() error) error {
 		switch w := &writes[refused.Index]; refused.Code {
 		case fabric.TooLarge, fabric.BadDocument, fabric.BadKey, fabric.BadArgument:
 			v.markSkipped(rowLabel(w.Key), err)
-			*w = v.remove(w.Key)
+			*w = v.rowRemoval(w.Key)
 		default:
 			return err
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// ExpiredInterval is how often a location looks for messages that have expired in an outbox.
-const ExpiredInterval = time.Minute
+// ExpiryCheckInterval is how often a location looks for messages that have expired in an outbox.
+const ExpiryCheckInterval = time.Minute
 
 // CountExpired returns how many messages expired before the named subscription handled them, and an id that changes when the count restarts.
 func CountExpired(v *fabric.View, log stream.Log, name string) (id string, count int64, err error) {

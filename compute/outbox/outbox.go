@@ -42,15 +42,15 @@ type Grant struct {
 
 // Sender empties the outbox of one function or pipeline. Several calls of Run may share it.
 type Sender struct {
-	Env      compute.Env
-	Name     string // of the owner; idempotency keys start with it
-	Consumer consumer.Consumer
-	Grant    func(context.Context) (Grant, error) // called for each message
-	Unsent   func(*function.Function, error)      // unless nil, called for each request of a function that was not accepted
+	Env       compute.Env
+	Name      string // the name of the function or pipeline; idempotency keys start with it
+	Consumer  consumer.Consumer
+	Grant     func(context.Context) (Grant, error) // called for each message
+	OnFailure func(*function.Function, error)      // unless nil, called for each request of a function that was not accepted
 
 	// Only a pipeline has these.
 	Inputs []*pipeline.Stream // its sources, some of which may take replies
-	// AddSources records who may read the replies. It runs before each reply, because a user may have created their stream again.
+	// AddSources records which rights are needed to read the replies. It runs before each reply, because a user may have recreated the reply stream.
 	AddSources func(context.Context) error
 }
 
@@ -111,13 +111,13 @@ func (s *Sender) queryEffect(grant *Grant, m *stream.LeasedMessage, content valu
 
 // send sends a request. It returns the work of the transaction that acknowledges it, which publishes the answer if a function asks for that.
 func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage, content value.Value) (func(context.Context, compute.Tx) error, error) {
-	r, redactor, err := s.request(ctx, grant, content.Without(CallMember))
+	r, redactor, err := s.decodeRequest(ctx, grant, content.Without(CallMember))
 	if err != nil {
 		return nil, err
 	}
 	id, attempt := RequestID(&m.Message), attemptOf(m)
-	key, own := r.Header(requests.KeyHeader)
-	if !own {
+	key, hasOwnKey := r.Header(requests.KeyHeader)
+	if !hasOwnKey {
 		key = s.Name + "/" + id
 	}
 	if err := s.sign(ctx, grant, &r, key); err != nil {
@@ -138,8 +138,8 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 	}
 	if grant.Function == nil {
 		err = sinkError(&r, &answer, err)
-	} else if err = s.functionError(redactor, &r, &answer, err); err != nil && s.Unsent != nil {
-		s.Unsent(grant.Function, err)
+	} else if err = s.functionError(redactor, &r, &answer, err); err != nil && s.OnFailure != nil {
+		s.OnFailure(grant.Function, err)
 	}
 	if errors.Is(err, requests.ErrRetryable) && answer.RetryAfter > 0 {
 		err = &retryAfterError{error: err, delay: answer.RetryAfter}
@@ -168,8 +168,8 @@ func (s *Sender) sign(ctx context.Context, grant *Grant, r *requests.Request, ke
 	return nil
 }
 
-// request decodes a request, fills in its secrets, and checks its host. The redactor hides those secrets.
-func (s *Sender) request(ctx context.Context, grant *Grant, content value.Value) (r requests.Request, redactor *function.Redactor, err error) {
+// decodeRequest decodes a request, fills in its secrets, and checks its host. The redactor hides those secrets.
+func (s *Sender) decodeRequest(ctx context.Context, grant *Grant, content value.Value) (r requests.Request, redactor *function.Redactor, err error) {
 	if fn := grant.Function; fn != nil {
 		secrets := fn.SecretSnapshot(s.Env.Fabric)
 		if redactor, err = secrets.Redactor(ctx); err != nil {
@@ -179,7 +179,7 @@ func (s *Sender) request(ctx context.Context, grant *Grant, content value.Value)
 			return r, nil, err
 		}
 	}
-	switch r, err = requests.Stored(content); {
+	switch r, err = requests.FromValue(content); {
 	case err != nil:
 		return r, nil, errcode.Fail(errcode.BadParameter, "the message is not a request: %s", redactor.Text(err.Error()))
 	case r.Granted(grant.Hosts):
@@ -197,7 +197,7 @@ func (s *Sender) functionError(redactor *function.Redactor, r *requests.Request,
 		return errcode.Fail(errcode.FunctionFailed, "%s: %s %s: %s", s.Name, r.Method, r.URL, redactor.Text(err.Error())).WithCause(err)
 	case r.Reply == "" && !answer.Accepted():
 		return errcode.Fail(errcode.FunctionFailed, "%s: %s %s was answered with %d, which is not tried again%s",
-			s.Name, r.Method, r.URL, answer.Status, answer.Redirect()).WithCause(requests.ErrPermanent)
+			s.Name, r.Method, r.URL, answer.Status, answer.RedirectHint()).WithCause(requests.ErrPermanent)
 	}
 	return nil
 }
@@ -210,13 +210,14 @@ func sinkError(r *requests.Request, answer *requests.Answer, err error) error {
 	if answer.Accepted() {
 		return nil
 	}
-	text := fmt.Sprintf("the request of the sink was answered with %d, which is not tried again%s", answer.Status, answer.Redirect())
+	text := fmt.Sprintf("the request of the sink was answered with %d, which is not tried again%s", answer.Status, answer.RedirectHint())
 	if len(answer.Body) > 0 {
 		text += fmt.Sprintf("; the body of the answer is %.200q", answer.Body)
 	}
 	return errors.New(text)
 }
 
+// answerValue builds the message that delivers an HTTP response to the function's reply stream.
 func answerValue(r *requests.Request, a *requests.Answer) value.Value {
 	out := []value.Member{{Name: "url", Value: value.String(r.URL)}, {Name: "status", Value: value.Int(int64(a.Status))}}
 	if a.Location != "" {

@@ -17,7 +17,7 @@ const CallMember = "call"
 // publishBatch is the number of events of a reply that are published in one call.
 const publishBatch = 500
 
-// Call says which sink has sent a row, so that its reply finds the sources.
+// Call returns the value of CallMember. It records the sink and the row, so that the reply can be routed to the sources that consume it.
 func Call(sinkID string, row value.Value) value.Value {
 	return value.Object(value.Member{Name: "sink", Value: value.String(sinkID)}, value.Member{Name: "row", Value: row})
 }
@@ -44,6 +44,7 @@ func (s *Sender) replyTo(content value.Value, status int) reply {
 	return r
 }
 
+// property returns a value that a source's mapping can refer to by name: the HTTP status, or a field of the row that was sent.
 func (r *reply) property(name string) value.Value {
 	if name == pipeline.StatusProperty && r.status != 0 {
 		return value.Int(int64(r.status))

@@ -48,7 +48,7 @@ func RequestID(m *delivery.Message) string {
 	return property(m, idProperty)
 }
 
-// attemptOf returns the number of the attempt that a delivery is, counted from 1.
+// attemptOf returns the attempt number of a delivery, counted from 1. It includes the attempts of earlier copies of the message.
 func attemptOf(m *stream.LeasedMessage) int {
 	earlier, _ := strconv.Atoi(property(&m.Message, attemptsProperty)) // most messages have none
 	return min(max(earlier, 0), maxAttempts) + int(m.Failed) + 1
@@ -65,11 +65,11 @@ func Copy(m *delivery.Message, attempts int) consumer.Message {
 func (s *Sender) retry(ctx context.Context, m *stream.LeasedMessage, cause error) error {
 	attempt := attemptOf(m)
 	delay := backoff.Policy{Min: time.Second, Max: time.Minute}.Delay(attempt)
-	var asked *retryAfterError
-	if !errors.As(cause, &asked) {
+	var retryAfter *retryAfterError
+	if !errors.As(cause, &retryAfter) {
 		return consumer.Retry(m, delay)
 	}
-	delay = max(delay, asked.delay)
+	delay = max(delay, retryAfter.delay)
 	if feature.Lacks(s.Env.Fabric.FeatureLevel(), feature.Webhooks) { // a location with an older version would send the copy under a new idempotency key
 		return consumer.Retry(m, delay)
 	}

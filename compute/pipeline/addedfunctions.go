@@ -4,7 +4,7 @@ import (
 	"slices"
 )
 
-// addedFunctions are available in language 1 and 2. Older releases lack them, so a call marks the program as extended.
+// addedFunctions are available in versions 1 and 2 of the pipeline language. Older releases lack them, so a call marks the program as extended.
 var addedFunctions = append([]Function{
 	{"str", "fillTemplate", "template, value...", "The template with the values in place of `{{1}}`, `{{2}}` and so on, or with the members of one object in place of `{{name}}`.", `FILL_TEMPLATE(@template, @value)`, `str:fillTemplate('{{2}} of {{1}}', 'ten', 3)`, `"3 of ten"`},
 	{"str", "sha256", "text", "The SHA-256 hash of the text in hexadecimal digits.", `NULL_GUARD(SHA256(@text), @text)`, `str:startsWith(str:sha256('abc'), 'ba7816bf')`, `true`},
@@ -36,7 +36,7 @@ var addedFunctions = append([]Function{
 	{"pii", "fake", "value, kind, [random]", "An invented text of a kind such as 'NAME_FULLNAME' or 'ADDRESS_CITY'. Unless random is true, it is a hash of the value without a secret: equal values give equal texts, and a guess can be confirmed.", `PSEUDONYM(@random ? RAND() : @value, @kind)`, `str:length(pii:fake('Ada', 'ADDRESS_ZIPCODE'))`, `5`},
 }, unitConversions()...)
 
-// Language2Functions lists the functions that have another result in language 2.
+// Language2Functions lists the functions whose results in language 2 differ from those in language 1.
 func Language2Functions() []Function { return slices.Clone(language2Functions) }
 
 var language2Functions = []Function{

@@ -8,12 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// maxAskRows limits the rows of an ad hoc query.
-const maxAskRows = 10_000
+// maxAdHocRows limits the rows of an ad hoc query.
+const maxAdHocRows = 10_000
 
-// Ask parses an ad hoc query over a table of the program: SELECT ... FROM table [condition] WHERE ... ORDER BY ... LIMIT
+// TranslateAdHoc parses an ad hoc query over a table of the program: SELECT ... FROM table [condition] WHERE ... ORDER BY ... LIMIT
 // ... OFFSET ... It returns a query in C8QL, in which the collection is @@table and each row is an array of the columns.
-func (p *Program) Ask(src string) (query string, table *Stream, err error) {
+func (p *Program) TranslateAdHoc(src string) (query string, table *Stream, err error) {
 	if len(src) > MaxTextBytes {
 		return "", nil, errorAt(src, 0, fmt.Sprintf("the query has %d bytes, more than %d", len(src), MaxTextBytes), "write a shorter one")
 	}
@@ -32,7 +32,7 @@ func (p *Program) Ask(src string) (query string, table *Stream, err error) {
 		return "", nil, reader.err
 	}
 	if table = c.table(q.from); c.err == nil {
-		query = q.c8ql(&resolver{checker: c, query: &Query{From: table}}, table)
+		query = q.toC8QL(&resolver{checker: c, query: &Query{From: table}}, table)
 	}
 	if c.err != nil {
 		return "", nil, c.err
@@ -52,10 +52,10 @@ type adHocQuery struct {
 }
 
 func (p *parser) adHocQuery() *adHocQuery {
-	q := &adHocQuery{statement: statement{at: p.current.at}, limit: maxAskRows}
-	for p.err == nil && p.current.kind != endOfText && !p.isSign(";") {
+	q := &adHocQuery{statement: statement{at: p.current.at}, limit: maxAdHocRows}
+	for p.err == nil && p.current.kind != tokenEOF && !p.isSymbol(";") {
 		switch {
-		case !q.all && q.columns == nil && p.acceptKeyword("SELECT"):
+		case !q.selectAll && q.columns == nil && p.acceptKeyword("SELECT"):
 			p.columns(&q.statement)
 		case q.from.text == "" && p.acceptKeyword("FROM"):
 			q.from = p.name("the name of a table")
@@ -72,23 +72,23 @@ func (p *parser) adHocQuery() *adHocQuery {
 				q.descending = append(q.descending, !p.acceptKeyword("ASC") && p.acceptKeyword("DESC"))
 			}
 		case p.acceptKeyword("LIMIT"):
-			q.limit = min(p.rowCount(), maxAskRows) // more would leave a cursor open that the caller cannot read
+			q.limit = min(p.rowCount(), maxAdHocRows) // more would leave a cursor open that the caller cannot read
 		case p.acceptKeyword("OFFSET"):
 			q.offset = p.rowCount()
 		default:
 			p.unexpected("SELECT, FROM, WHERE, ORDER BY, LIMIT or OFFSET; other questions are queries in C8QL")
 		}
 	}
-	for p.isSign(";") {
+	for p.isSymbol(";") {
 		p.next()
 	}
-	if p.current.kind != endOfText {
+	if p.current.kind != tokenEOF {
 		p.fail(p.current.at, "unexpected "+p.current.String()+" after ;", "send one query, with ; only at its end")
 	}
-	if p.err == nil && (q.from.text == "" || !q.all && q.columns == nil) {
+	if p.err == nil && (q.from.text == "" || !q.selectAll && q.columns == nil) {
 		p.fail(q.at, "the query has no SELECT or no FROM", "write SELECT * FROM table LIMIT 10")
 	}
-	if p.err == nil && q.aggregates() {
+	if p.err == nil && q.isAggregating() {
 		p.fail(q.at, "a query of a table has no totals", "write it in C8QL: FOR d IN "+q.from.text+" COLLECT AGGREGATE n = COUNT(d) RETURN n")
 	}
 	return q
@@ -97,7 +97,7 @@ func (p *parser) adHocQuery() *adHocQuery {
 // rowCount reads a number of rows.
 func (p *parser) rowCount() int {
 	n, err := strconv.ParseInt(p.current.text, 10, 32)
-	if p.current.kind != number || err != nil {
+	if p.current.kind != tokenNumber || err != nil {
 		p.unexpected("a number of rows")
 		return 0
 	}
@@ -105,23 +105,23 @@ func (p *parser) rowCount() int {
 	return int(n)
 }
 
-// c8ql translates the query to C8QL.
-func (q *adHocQuery) c8ql(r *resolver, table *Stream) string {
-	plain := func(e ast.Expr) string { return r.translate(r.plain(e)) }
+// toC8QL translates the query to C8QL.
+func (q *adHocQuery) toC8QL(r *resolver, table *Stream) string {
+	translate := func(e ast.Expr) string { return r.translate(r.inputExpr(e)) }
 	var columns []string
-	for i := 0; q.all && i < len(table.Fields); i++ {
-		columns = append(columns, plain(&ast.Ref{Name: table.Fields[i].Name}))
+	for i := 0; q.selectAll && i < len(table.Fields); i++ {
+		columns = append(columns, translate(&ast.Ref{Name: table.Fields[i].Name}))
 	}
 	for _, c := range q.columns {
-		columns = append(columns, plain(c.expr))
+		columns = append(columns, translate(c.expr))
 	}
 	var b strings.Builder
 	b.WriteString("FOR d IN @@table")
 	if filter := conjoin(q.filters, q.where); filter != nil {
-		b.WriteString(" FILTER " + r.translate(condition(r.plain(filter))))
+		b.WriteString(" FILTER " + r.translate(condition(r.inputExpr(filter))))
 	}
 	for i, e := range q.order {
-		b.WriteString([]string{" SORT ", ", "}[min(i, 1)] + plain(e))
+		b.WriteString([]string{" SORT ", ", "}[min(i, 1)] + translate(e))
 		if q.descending[i] {
 			b.WriteString(" DESC")
 		}

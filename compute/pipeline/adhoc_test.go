@@ -32,7 +32,7 @@ func TestQuestionsAreQueries(t *testing.T) {
 		"DELETE t ON t.k == 1":                                 "unexpected 'DELETE'",
 		"SELECT k FROM t LIMIT 1.5":                            "a number of rows",
 	} {
-		got, table, err := p.Ask(text)
+		got, table, err := p.TranslateAdHoc(text)
 		if err != nil {
 			got = err.Error()
 		} else if _, bad := parse.Query(got, parse.Limits{}); bad != nil || table.Target != "totals" {
@@ -69,7 +69,7 @@ func TestQuestionsHaveTheMeaningsOfPrograms(t *testing.T) {
 	for i, language := range []string{"", language2} {
 		p := mustRead(t, language+sampleTable)
 		for _, m := range append([][3]string{{"i" + strings.Repeat(" + i", 99), "700", "700"}}, meanings...) {
-			text, _, err := p.Ask("SELECT " + m[0] + " AS x FROM docs")
+			text, _, err := p.TranslateAdHoc("SELECT " + m[0] + " AS x FROM docs")
 			if err != nil {
 				t.Fatalf("%s: %v", m[0], err)
 			}
@@ -96,7 +96,7 @@ func TestAdHocFunctionsTreatNullAsProgramsDo(t *testing.T) {
 			calls = append(calls, name+"("+strings.Join(args, ", ")+")")
 		}
 		for _, call := range calls {
-			text, _, err := p.Ask("SELECT " + call + " AS x FROM docs")
+			text, _, err := p.TranslateAdHoc("SELECT " + call + " AS x FROM docs")
 			if err != nil { // only programs have the function, or it needs a constant
 				continue
 			}

@@ -44,21 +44,21 @@ func (r *resolver) translate(e ast.Expr) string {
 			return &ast.Attribute{Pos: e.Pos, Of: &ast.Ref{Pos: e.Pos, Name: "d"}, Name: e.Name}
 		case *ast.Unary:
 			if e.Op != ast.OpNot {
-				return applyRule(nullUnless([]ast.Expr{e.X}, e.Op.String()+"@a0"), e.X)
+				return applyRule(propagateNull([]ast.Expr{e.X}, e.Op.String()+"@a0"), e.X)
 			}
 		case *ast.Binary:
-			operands, plain := []ast.Expr{e.L, e.R}, "@a0 "+e.Op.String()+" @a1"
+			operands, unguarded := []ast.Expr{e.L, e.R}, "@a0 "+e.Op.String()+" @a1"
 			switch e.Op {
 			case ast.OpAdd, ast.OpSubtract, ast.OpMultiply, ast.OpDivide, ast.OpModulo:
-				return applyRule(nullUnless(operands, plain), operands...)
+				return applyRule(propagateNull(operands, unguarded), operands...)
 			case ast.OpLess, ast.OpLessEqual, ast.OpGreater, ast.OpGreaterEqual, ast.OpLike:
-				return applyRule(plain+" && "+allPresent(operands), operands...)
+				return applyRule(unguarded+" && "+noneNull(operands), operands...)
 			}
 		case *ast.Call:
 			if rule := callRule(e); rule != "" {
 				return applyRule(rule, e.Args...)
 			}
-			if native(e.Name) != nil {
+			if lookupNative(e.Name) != nil {
 				r.fail(0, "the query calls a function that only programs have", "select its arguments, or write the query in C8QL")
 			}
 		}
@@ -66,30 +66,30 @@ func (r *resolver) translate(e ast.Expr) string {
 	}))
 }
 
-// callRule returns the rule for a call, or the empty text if it has none.
+// callRule returns the rule for a call, or "" if it has none.
 func callRule(e *ast.Call) string {
 	operands := make([]string, len(e.Args))
 	for i := range operands {
 		operands[i] = "@a" + strconv.Itoa(i)
 	}
-	plain := e.Name + "(" + strings.Join(operands, ", ") + ")"
+	unguarded := e.Name + "(" + strings.Join(operands, ", ") + ")"
 	switch op, isOperator := logicOperator(e.Name); {
 	case callRules[e.Name] != "":
 		return callRules[e.Name]
 	case isOperator:
-		return nullUnless(e.Args, "@a0 "+op.String()+" @a1")
+		return propagateNull(e.Args, "@a0 "+op.String()+" @a1")
 	case e.Name == nullGuard:
-		return nullUnless(e.Args, "@a0")
+		return propagateNull(e.Args, "@a0")
 	case e.Name == "SUBSTRING":
-		return nullUnless(e.Args[:2], plain)
+		return propagateNull(e.Args[:2], unguarded)
 	case slices.Contains(strictFunctions, e.Name):
-		return nullUnless(e.Args, plain)
+		return propagateNull(e.Args, unguarded)
 	}
 	return ""
 }
 
-// allPresent returns the condition that no operand is null.
-func allPresent(operands []ast.Expr) string {
+// noneNull returns the condition that no operand is null.
+func noneNull(operands []ast.Expr) string {
 	var tests []string
 	for i, operand := range operands {
 		if canBeNull(operand) {
@@ -99,8 +99,9 @@ func allPresent(operands []ast.Expr) string {
 	return cmp.Or(strings.Join(tests, " && "), "true")
 }
 
-func nullUnless(operands []ast.Expr, result string) string {
-	if present := allPresent(operands); present != "true" {
+// propagateNull returns a rule that yields null if any operand is null, and result otherwise.
+func propagateNull(operands []ast.Expr, result string) string {
+	if present := noneNull(operands); present != "true" {
 		return present + " ? " + result + " : null"
 	}
 	return result
@@ -118,7 +119,7 @@ func applyRule(rule string, operands ...ast.Expr) ast.Expr {
 	for i, operand := range operands {
 		bindings["a"+strconv.Itoa(i)] = operand
 	}
-	if slices.ContainsFunc(operands, func(e ast.Expr) bool { return exceeds(e, limit) }) {
+	if slices.ContainsFunc(operands, func(e ast.Expr) bool { return exceedsNodes(e, limit) }) {
 		rule = "FIRST([@all][* RETURN " + ruleOperand.ReplaceAllString(rule, "CURRENT[$1]") + "])"
 	}
 	return expand(rule, ast.Pos{}, bindings)

@@ -15,13 +15,14 @@ import (
 // A named aggregation becomes a table for each of its units of time, with a document for each period and group, and an
 // UPDATE OR INSERT that adds each event. So the open period can be read, and no event is late.
 
-// periodField has the start of a document's period, in Unix milliseconds.
+// periodField holds the start of a document's period, in Unix milliseconds.
 const periodField = "AGG_TIMESTAMP"
 
-// expiryField has the Unix second at which a document is purged, or null.
+// expiryField holds the Unix second at which a document is purged, or null.
 const expiryField = "expireAt"
 
-// aggregationFunctions serve the statements of aggregations. The spaces keep their names apart from those in programs.
+// aggregationFunctions are called only by the statements generated for aggregations. Their names contain spaces, so they cannot
+// collide with names in programs.
 var aggregationFunctions = []Function{
 	{Name: "period key", Params: "start, group", Definition: periodKeyCall, Result: `""`},
 	{Name: "period expiry", Params: "start, unit, retention", Definition: `CEIL((DATE_TIMESTAMP(DATE_ADD(@start, 1, @unit)) + @retention) / 1000)`, Result: `0`},
@@ -32,14 +33,14 @@ var aggregationUnits = []string{"second", "minute", "hour", "day", "month", "yea
 
 // aggregationUnit returns the index of a unit in aggregationUnits, or -1.
 func aggregationUnit(written string) int {
-	return slices.IndexFunc(aggregationUnits, func(unit string) bool { return units[unit] == units[strings.ToLower(written)] })
+	return slices.IndexFunc(aggregationUnits, func(unit string) bool { return unitMillis[unit] == unitMillis[strings.ToLower(written)] })
 }
 
 func aggregationTable(aggregation string, unit int) string {
 	return aggregation + "_" + strings.ToUpper(aggregationUnits[unit]) + "S"
 }
 
-// aggregation is CREATE AGGREGATION as it was written.
+// aggregation is a parsed CREATE AGGREGATION statement.
 type aggregation struct {
 	name
 	query statement
@@ -89,13 +90,13 @@ func (c *checker) readAggregation(p *parser) {
 			p.unexpected("SELECT with columns, FROM, GROUP BY and then AGGREGATE BY time EVERY sec ... year")
 		}
 	}
-	if a.time = callOf(at(a.at), "eventTimestamp"); p.acceptKeyword("BY") {
-		a.time = callOf(at(a.at), "coalesce", p.expr(), a.time)
+	if a.time = callOf(posAt(a.at), "eventTimestamp"); p.acceptKeyword("BY") {
+		a.time = callOf(posAt(a.at), "coalesce", p.expr(), a.time)
 	}
 	p.expectKeyword("EVERY")
-	unit := func(least int) int {
+	unit := func(minUnit int) int {
 		i := aggregationUnit(p.current.text)
-		if i < least {
+		if i < minUnit {
 			p.unexpected("sec, min, hour, day, month or year, in this order")
 		}
 		p.next()
@@ -125,9 +126,9 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 	}
 	const retentionOption = "purge.retentionperiod."
 	purges := true
-	var unclear *name // a purge.enable that is no word for false
+	var invalidEnable *name // a purge.enable option whose value is neither 'true' nor a spelling of false
 	for p.expect("("); p.err == nil && !p.accept(")"); p.accept(",") {
-		written := p.dotted()
+		written := p.dottedName()
 		p.expect("=")
 		switch option, text := strings.ToLower(written.text), strings.ToLower(p.string()); {
 		case option == "store.type" && cmp.Or(typeSynonyms[text], text) == "database":
@@ -135,22 +136,22 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 			a.local = text == "local"
 		case strings.HasPrefix(option, retentionOption):
 			unit := aggregationUnit(option[len(retentionOption):])
-			if a.retention[unit], _ = durationIn(text); unit < 0 || a.retention[unit] == 0 && text != "all" {
+			if a.retention[unit], _ = parseDuration(text); unit < 0 || a.retention[unit] == 0 && text != "all" {
 				p.fail(written.at, a.text+" cannot have this "+written.text, "write purge.retentionPeriod.hours = '30 days', or 'all'")
 			}
 		case option == "purge.enable" && text != "true":
 			purges = false
 			if meant := castToBool(nil, []value.Value{value.String(text)}); meant.String() != "false" {
-				unclear = &written
+				invalidEnable = &written
 			}
 		case strings.HasPrefix(option, "purge."):
-			c.ignore(written.text, "the periods of a unit expire if it has a purge.retentionPeriod")
+			c.warnIgnored(written.text, "the periods of a unit expire if it has a purge.retentionPeriod")
 		default:
 			p.fail(written.at, a.text+" cannot have this "+written.text, "write store.type = 'database', store.replication.type = 'global'")
 		}
 	}
-	if unclear != nil {
-		c.reportMistake(unclear.at, false, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
+	if invalidEnable != nil {
+		c.reportMistake(invalidEnable.at, false, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
 	}
 	if !purges {
 		clear(a.retention)
@@ -159,16 +160,16 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 
 // declareTable declares the table for a unit of time, and adds the statement that keeps it current.
 func (a *aggregation) declareTable(p *parser, c *checker, unit int) {
-	pos, s := at(a.at), a.query
-	s.at, s.into, s.groups, s.all = a.at, name{aggregationTable(a.text, unit), a.at}, nil, false
-	period := callOf(pos, "time:truncate", a.time, textOf(pos, aggregationUnits[unit]))
+	pos, s := posAt(a.at), a.query
+	s.at, s.into, s.groups, s.selectAll = a.at, name{aggregationTable(a.text, unit), a.at}, nil, false
+	period := callOf(pos, "time:truncate", a.time, stringExpr(pos, aggregationUnits[unit]))
 	key := callOf(pos, "period key", period, &ast.Array{Pos: pos, Items: a.query.groups})
 	s.columns = []selectColumn{{name{keyField, a.at}, key}, {name{periodField, a.at}, period}}
 	u := &upsert{statement: &s, parser: p, pos: pos}
-	s.change = &changeClause{kind: Patch, insert: true, on: &ast.Binary{Pos: pos, Op: ast.OpEqual, L: u.stored(keyField), R: &ast.Ref{Pos: pos, Name: keyField}}}
-	expiry := ast.Expr(null(a.at))
+	s.change = &changeClause{kind: Patch, insert: true, on: &ast.Binary{Pos: pos, Op: ast.OpEqual, L: u.storedField(keyField), R: &ast.Ref{Pos: pos, Name: keyField}}}
+	expiry := ast.Expr(nullLiteral(a.at))
 	if ms := a.retention[unit]; ms > 0 {
-		expiry = callOf(pos, "period expiry", period, textOf(pos, aggregationUnits[unit]), &ast.Literal{Pos: pos, Value: value.Int(ms)})
+		expiry = callOf(pos, "period expiry", period, stringExpr(pos, aggregationUnits[unit]), &ast.Literal{Pos: pos, Value: value.Int(ms)})
 		s.filters = conjoin(s.filters, callOf(pos, "not expired", expiry)) // a late event would begin a purged period again
 	}
 	u.add(name{expiryField, a.at}, expiry, &ast.Ref{Pos: pos, Name: expiryField})
@@ -196,8 +197,8 @@ type upsert struct {
 	pos       ast.Pos
 }
 
-// stored refers to a field of the document.
-func (u *upsert) stored(field string) ast.Expr {
+// storedField returns a reference to a field of the existing document.
+func (u *upsert) storedField(field string) ast.Expr {
 	return &ast.Attribute{Pos: u.pos, Of: &ast.Ref{Pos: u.pos, Name: u.statement.into.text}, Name: field}
 }
 
@@ -217,7 +218,7 @@ func (u *upsert) partial(kind string, of ast.Expr, update bool) ast.Expr {
 		return e
 	}))
 	field := fmt.Sprintf("AGG_%s_%08x", kind, crc32.ChecksumIEEE([]byte(text))) // the same after columns are added or moved
-	old, merged := u.stored(field), ast.Expr(&ast.Ref{Pos: u.pos, Name: field})
+	old, merged := u.storedField(field), ast.Expr(&ast.Ref{Pos: u.pos, Name: field})
 	switch kind {
 	case "sum":
 		merged = callOf(u.pos, "coalesce", &ast.Binary{Pos: u.pos, Op: ast.OpAdd, L: old, R: merged}, old, merged)
@@ -233,7 +234,7 @@ func (u *upsert) partial(kind string, of ast.Expr, update bool) ast.Expr {
 	return of
 }
 
-// rewrite expresses a column by the partial results that documents keep.
+// rewrite rewrites a column in terms of the partial aggregates that documents store. See partial for update.
 func (u *upsert) rewrite(e ast.Expr, update bool) ast.Expr {
 	if _, constant := e.(*ast.Literal); constant {
 		return e
@@ -272,7 +273,7 @@ func (u *upsert) aggregate(kind string, args []ast.Expr, update bool) ast.Expr {
 		return u.partial("sum", one, update)
 	case len(args) != 1 || hasAggregate(args[0]):
 	case kind == "count":
-		missing := &ast.Binary{Pos: u.pos, Op: ast.OpEqual, L: args[0], R: null(u.pos.Offset)}
+		missing := &ast.Binary{Pos: u.pos, Op: ast.OpEqual, L: args[0], R: nullLiteral(u.pos.Offset)}
 		return u.partial("sum", &ast.Ternary{Pos: u.pos, Cond: missing, Then: zero, Else: one}, update)
 	case kind == "sum":
 		return u.partial("sum", args[0], update)
@@ -297,7 +298,7 @@ func (j *joinClause) readPeriods(p *parser) {
 	if !p.acceptKeyword("PER") {
 		p.fail(within.at, "unexpected "+within.String(), foreignWords["WITHIN"])
 	}
-	if j.per = (name{p.current.text, p.current.at}); p.current.kind != text || aggregationUnit(j.per.text) < 0 {
+	if j.per = (name{p.current.text, p.current.at}); p.current.kind != tokenString || aggregationUnit(j.per.text) < 0 {
 		p.fail(j.per.at, "PER takes a constant unit of time", "write PER 'hours', and a query for each unit")
 	}
 	p.next()
@@ -307,7 +308,7 @@ func (j *joinClause) readPeriods(p *parser) {
 func (c *checker) joinAggregation(s *statement) {
 	j := s.join
 	if c.aggregations[s.from.text] != nil {
-		s.swap()
+		s.swapJoinSides()
 	}
 	a := c.aggregations[j.other.text]
 	if (a != nil) != (j.within != nil) {
@@ -331,20 +332,20 @@ func (c *checker) joinAggregation(s *statement) {
 	j.other.text, j.groupColumns = table, a.groupColumns()
 	start := &ast.Attribute{Pos: pos, Of: &ast.Ref{Pos: pos, Name: j.alias.text}, Name: periodField}
 	for i, op := range []ast.Op{ast.OpGreaterEqual, ast.OpLess} {
-		j.within[i] = callOf(pos, "time:truncate", j.within[i], textOf(pos, "millisecond"))
+		j.within[i] = callOf(pos, "time:truncate", j.within[i], stringExpr(pos, "millisecond"))
 		j.on = conjoin(j.on, &ast.Binary{Pos: pos, Op: op, L: start, R: j.within[i]})
 	}
 }
 
 // findPeriods sets j.Periods, which narrows the range of keys that the join reads (periodkeys.go).
-func (j *Join) findPeriods(r *resolver, written *joinClause) {
-	for _, bound := range written.within {
-		resolved := r.plain(bound)
-		if j.Periods = append(j.Periods, resolved); r.query.From.owners(resolved)[written.alias.text] {
+func (j *Join) findPeriods(r *resolver, clause *joinClause) {
+	for _, bound := range clause.within {
+		resolved := r.inputExpr(bound)
+		if j.Periods = append(j.Periods, resolved); r.query.From.qualifiersIn(resolved)[clause.alias.text] {
 			r.fail(bound.At().Offset, "WITHIN cannot depend on the aggregation", "write constants or fields of "+j.Stream.Name)
 		}
 	}
-	for _, column := range written.groupColumns {
+	for _, column := range clause.groupColumns {
 		_, equals := j.findJoinKey(j.On, column)
 		if equals == nil {
 			break

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// annotationCall is an annotation as it was written.
+// annotationCall is a parsed annotation.
 type annotationCall struct {
 	name
 	option   string    // what follows the colon
@@ -32,23 +32,23 @@ func (a *annotationCall) read(p *parser) {
 		return
 	}
 	for !p.accept(")") && p.err == nil {
-		if p.isSign("@") {
+		if p.isSymbol("@") {
 			p.extended = true
 			var nested annotationCall
 			nested.read(p)
 			for _, s := range nested.settings {
-				s.text = strings.TrimSuffix(strings.ToLower(shortened(nested.text))+"."+s.text, ".")
+				s.text = strings.TrimSuffix(strings.ToLower(abbreviate(nested.text))+"."+s.text, ".")
 				a.settings = append(a.settings, s)
 			}
 		} else {
 			n := name{at: p.current.at}
-			if p.current.kind == word {
-				n.text = strings.ToLower(p.dotted().text)
+			if p.current.kind == tokenWord {
+				n.text = strings.ToLower(p.dottedName().text)
 				p.expect("=")
 			}
 			a.settings = append(a.settings, setting{n, p.string()})
 		}
-		if !p.isSign(")") {
+		if !p.isSymbol(")") {
 			p.expect(",")
 		}
 	}
@@ -76,14 +76,14 @@ func (p *parser) annotation(c *checker) {
 	case p.err != nil:
 	case classicForms[lower] != "" || lower == "onerror":
 		a.text = lower
-		if c.pending = append(c.pending, a); !p.isSign("@") && !p.current.is("DEFINE") && !p.current.is("CREATE") {
+		if c.pending = append(c.pending, a); !p.isSymbol("@") && !p.current.is("DEFINE") && !p.current.is("CREATE") {
 			p.unexpected("DEFINE STREAM or DEFINE TABLE after @" + written)
 		}
 	case ignoredAnnotations[lower] != "":
-		c.ignore("@"+written, ignoredAnnotations[lower])
+		c.warnIgnored("@"+written, ignoredAnnotations[lower])
 	default:
 		if hint := c.annotate(a.text, a.option, argument); hint != "" {
-			p.fail(a.at, "unknown annotation @"+a.text+":"+a.option+"('"+shortened(argument)+"')", hint)
+			p.fail(a.at, "unknown annotation @"+a.text+":"+a.option+"('"+abbreviate(argument)+"')", hint)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 			return "the placement is 'origin', 'key', 'one' or 'everywhere'"
 		}
 	case "lateness":
-		c.Lateness, hint = durationIn(text)
+		c.Lateness, hint = parseDuration(text)
 	case "language":
 		if text != "1" && text != "2" {
 			return "the language is '1' or '2'"
@@ -123,11 +123,11 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		c.Language, c.explicitLanguage, c.extended = int(text[0]-'0'), true, true
 	case "idle":
 		if c.Idle, c.extended = NeverIdle, true; !strings.EqualFold(text, "never") {
-			c.Idle, hint = durationIn(text)
+			c.Idle, hint = parseDuration(text)
 		}
 	case "provisional":
 		c.extended = true
-		if c.Provisional, hint = durationIn(text); c.Provisional == 0 {
+		if c.Provisional, hint = parseDuration(text); c.Provisional == 0 {
 			return "write a time such as '10 sec'"
 		}
 	case "state":
@@ -144,12 +144,12 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 	return hint
 }
 
-// durationIn reads a time in a string, in milliseconds. For an invalid one it returns a hint.
-func durationIn(text string) (ms int64, hint string) {
+// parseDuration parses a duration such as "5 sec" into milliseconds. For an invalid one it returns a hint.
+func parseDuration(text string) (ms int64, hint string) {
 	if tokens, err := scan(text); err == nil && len(tokens) > 1 {
 		p := &parser{src: text, tokens: tokens}
 		p.next()
-		if ms, _ = p.duration(); p.err == nil && p.current.kind == endOfText {
+		if ms, _ = p.duration(); p.err == nil && p.current.kind == tokenEOF {
 			return ms, ""
 		}
 	}

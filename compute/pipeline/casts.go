@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// castToBool reads the words for true and false, and gives null for other texts. In C8QL the text 'false' is true.
+// castToBool converts numbers and the usual spellings of true and false, and returns null for other values. C8QL's own cast
+// would turn the string 'false' into true.
 func castToBool(_ *fn.Context, args []value.Value) value.Value {
 	v := args[0]
 	if isNumeric(v) {
@@ -25,7 +26,7 @@ func castToBool(_ *fn.Context, args []value.Value) value.Value {
 	return value.Null()
 }
 
-// castToNumber wraps TO_NUMBER, which gives 0 for a value that is no number.
+// castToNumber wraps TO_NUMBER so that a non-numeric value yields null instead of 0.
 func castToNumber(toNumber evalFunc) evalFunc {
 	return func(c *fn.Context, args []value.Value) value.Value {
 		if !isNumeric(args[0]) {

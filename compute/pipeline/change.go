@@ -7,9 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// changes turns an UPDATE, DELETE or UPDATE OR INSERT INTO statement into queries: one that selects rows, and others that
+// checkChangeStatement turns an UPDATE, DELETE or UPDATE OR INSERT INTO statement into queries: one that selects rows, and others that
 // join those rows with the documents of the table.
-func (c *checker) changes(s *statement) {
+func (c *checker) checkChangeStatement(s *statement) {
 	table := c.table(s.into)
 	if table == nil {
 		return
@@ -20,15 +20,15 @@ func (c *checker) changes(s *statement) {
 	}
 	selection := *s
 	selection.change, selection.into = nil, rows
-	if c.query(&selection); c.err == nil {
+	if c.checkQuery(&selection); c.err == nil {
 		c.stream(rows.text).Target = "the rows for " + table.Target // stored state is matched by Target, so it must not depend on the order of statements
 		if table.Aggregated {
 			copy(table.Fields, c.stream(rows.text).Fields) // with the inferred types
 		}
-		c.change(s, rows, table, false)
+		c.addChangeQuery(s, rows, table, false)
 	}
 	if c.err == nil && s.change.insert {
-		c.change(s, rows, table, true)
+		c.addChangeQuery(s, rows, table, true)
 	}
 }
 
@@ -42,53 +42,53 @@ func (c *checker) table(n name) *Stream {
 	return t
 }
 
-// change adds a query that joins the stream rows with the table. It updates or deletes the matching documents or, if insert is set,
+// addChangeQuery adds a query that joins the stream rows with the table. It updates or deletes the matching documents or, if insert is set,
 // inserts a document for each row without a match.
-func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
+func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert bool) {
 	q := &Query{Into: table, Change: s.change.kind}
 	r := &resolver{checker: c, query: q, stage: rows.text}
 	tableName := name{table.Name, s.into.at}
-	if r.join(&statement{from: rows, join: &joinClause{other: tableName, alias: tableName, on: s.change.on, outer: [2]bool{insert, false}}}); c.err != nil {
+	if r.resolveJoin(&statement{from: rows, join: &joinClause{other: tableName, alias: tableName, on: s.change.on, outer: [2]bool{insert, false}}}); c.err != nil {
 		return
 	}
 	j := q.Join
-	foundKey := ref(at(s.at), q.From.Row[q.From.fieldOf(table.Name, keyField)])
+	foundKey := ref(posAt(s.at), q.From.Row[q.From.stageFieldIndex(table.Name, keyField)])
 	q.Select = []Column{{keyField, c.keyOf(s, j, foundKey, insert)}}
 	set := s.change.set
 	if set == nil || insert {
 		set = nil
 		for _, f := range q.Join.Stream.Fields {
-			if f.Name != keyField && table.field(f.Name) >= 0 { // the other fields only serve the ON condition
-				set = append(set, selectColumn{name{f.Name, s.at}, &ast.Ref{Pos: at(s.at), Name: f.Name}})
+			if f.Name != keyField && table.fieldIndex(f.Name) >= 0 { // the other fields only serve the ON condition
+				set = append(set, selectColumn{name{f.Name, s.at}, &ast.Ref{Pos: posAt(s.at), Name: f.Name}})
 			}
 		}
 	}
 	if insert {
-		q.Change, q.Filter = Put, &ast.Binary{Pos: at(s.at), Op: ast.OpEqual, L: foundKey, R: null(s.at)}
+		q.Change, q.Filter = Put, &ast.Binary{Pos: posAt(s.at), Op: ast.OpEqual, L: foundKey, R: nullLiteral(s.at)}
 	}
 	if q.Change == Patch && len(set) == 0 {
-		c.fail(s.into.at, "nothing of "+table.Name+" is set", "select columns that it has, or write SET field = expression: it has "+names(table.Fields))
+		c.fail(s.into.at, "nothing of "+table.Name+" is set", "select columns that it has, or write SET field = expression: it has "+formatFieldNames(table.Fields))
 	}
 	for i := 0; q.Change != Remove && i < len(set); i++ {
 		w := set[i]
-		if table.field(w.text) < 0 || slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
-			c.fail(w.at, table.Name+" has no field "+w.text+" to be set", "it has "+names(table.Fields)+"; name a field once, and the key after ON")
+		if table.fieldIndex(w.text) < 0 || slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
+			c.fail(w.at, table.Name+" has no field "+w.text+" to be set", "it has "+formatFieldNames(table.Fields)+"; name a field once, and the key after ON")
 			return
 		}
-		e := r.plain(w.expr)
+		e := r.inputExpr(w.expr)
 		if w.text == j.Field && s.change.insert && !insert && !ast.Same(e, j.Equals) {
 			c.fail(w.at, "the field "+w.text+" says which document is meant", "leave it out of SET")
 		}
-		readsDocument := !j.overStream(e)
+		readsDocument := !j.readsOnlyStream(e)
 		if b, ok := w.expr.(*ast.Binary); ok && readsDocument && !table.Aggregated && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
-			c.differs(addsToNull)
+			c.recordDifference(addsToNull)
 		}
 		if readsDocument && c.Language == 1 && !table.Aggregated {
-			e = r.runningTotal(w.expr)
+			e = r.resolveRunningTotal(w.expr)
 		}
-		e = r.cast(e, table, table.field(w.text))
+		e = r.cast(e, table, table.fieldIndex(w.text))
 		if q.Select = append(q.Select, Column{w.text, e}); !table.Local && c.Placement == ByOrigin && readsDocument {
-			message, hint := j.setRefusal(w.text, e)
+			message, hint := j.explainInvalidSet(w.text, e)
 			c.fail(w.at, message, hint)
 		}
 	}
@@ -99,11 +99,11 @@ func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 	c.Queries = append(c.Queries, q)
 }
 
-// setRefusal explains why the placement ByOrigin cannot set a field to e, which reads the document or the event time.
-func (j *Join) setRefusal(field string, e ast.Expr) (message, hint string) {
+// explainInvalidSet explains why the placement ByOrigin cannot set a field to e, which reads the document or the event time.
+func (j *Join) explainInvalidSet(field string, e ast.Expr) (message, hint string) {
 	readsDocument := false
 	ast.Walk(e, func(e ast.Expr) bool {
-		if x, ok := e.(*ast.Ref); ok && x.Var != j.eventTime && !j.overStream(x) {
+		if x, ok := e.(*ast.Ref); ok && x.Var != j.eventTime && !j.readsOnlyStream(x) {
 			readsDocument = true
 		}
 		return true
@@ -128,4 +128,4 @@ func (c *checker) keyOf(s *statement, j *Join, foundKey ast.Expr, insert bool) a
 }
 
 // newKey returns an expression that generates a key for a document without one.
-func newKey(offset int) ast.Expr { return find("UUID", 0).apply(at(offset), nil) }
+func newKey(offset int) ast.Expr { return findFunction("UUID", 0).apply(posAt(offset), nil) }

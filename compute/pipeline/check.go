@@ -12,13 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Read reads and checks a program.
+// Read parses and checks a program.
 func Read(src string) (*Program, error) {
 	if len(src) > MaxTextBytes {
 		return nil, errorAt(src, 0, fmt.Sprintf("the program has %d bytes, more than %d", len(src), MaxTextBytes), "divide it into several pipelines")
 	}
 	c := read(src, 1, "")
-	if placement := c.betterPlacement(); placement != "" {
+	if placement := c.inferPlacement(); placement != "" {
 		c = read(src, 1, placement)
 		c.extended = true
 		c.warn("the program names no placement and runs with '" + string(placement) + "': write @App:placement above it to choose one")
@@ -29,7 +29,7 @@ func Read(src string) (*Program, error) {
 	return c.Program, nil
 }
 
-// read parses and checks a program, with defaults for its language and, unless it is empty, its placement.
+// read parses and checks a program. language and placement apply unless the program declares its own; an empty placement means ByOrigin.
 func read(src string, language int, placement Placement) *checker {
 	c := newChecker(&Program{src: src, Language: language, Placement: cmp.Or(placement, ByOrigin), Lateness: defaultLateness})
 	c.explicitPlacement = placement != ""
@@ -48,8 +48,8 @@ func newChecker(p *Program) *checker {
 	return &checker{Program: p, fractions: map[ast.Expr]bool{}, callTypes: map[ast.Expr]Type{}, differences: map[string]bool{}}
 }
 
-// betterPlacement returns the placement for a program that names none and for which the default is wrong. Otherwise it is empty.
-func (c *checker) betterPlacement() Placement {
+// inferPlacement returns the placement for a program that declares none and for which the default is wrong. Otherwise it returns "".
+func (c *checker) inferPlacement() Placement {
 	combinesEvents := func(q *Query) bool {
 		return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
 	}
@@ -73,12 +73,12 @@ type checker struct {
 	*Program
 	statements        []*statement
 	fieldless         []*Stream // declarations whose streams are inferred from their AS SELECT instead
-	adHoc             bool      // it checks the query of Ask
+	adHoc             bool      // the input is an ad hoc query (Program.TranslateAdHoc)
 	explicitPlacement bool      // the program declares its placement
 	err               *parse.Error
 
-	imported     bool                    // it was written for the reference system: it has @App:qlVersion or is classic
-	classic      bool                    // it has @source, @sink or @store
+	imported     bool                    // the program was written for the reference system: it has @App:qlVersion or is classic
+	classic      bool                    // the program uses the older syntax with @source, @sink or @store
 	pending      []annotationCall        // annotations that wait for their declaration
 	aggregations map[string]*aggregation // by name
 	fractions    map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
@@ -92,19 +92,21 @@ func (c *checker) fail(at int, message, hint string) {
 	}
 }
 
-func (s *Stream) field(name string) int {
+func (s *Stream) fieldIndex(name string) int {
 	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name })
 }
 
-// fieldOf finds a field of a stage, or of the stream itself.
-func (s *Stream) fieldOf(stage, name string) int {
-	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name && (f.owner == stage || f.owner == "" && stage == s.Name) })
+// stageFieldIndex returns the index of a field of a pattern stage, of a join side or of the stream itself, or -1.
+func (s *Stream) stageFieldIndex(stage, name string) int {
+	return slices.IndexFunc(s.Fields, func(f Field) bool {
+		return f.Name == name && (f.qualifier == stage || f.qualifier == "" && stage == s.Name)
+	})
 }
 
 // fieldsOf lists the fields of a stage of a pattern, or of a side of a join.
 func (s *Stream) fieldsOf(stage string) (out []Field) {
 	for _, f := range s.Fields {
-		if f.owner == stage {
+		if f.qualifier == stage {
 			out = append(out, f)
 		}
 	}
@@ -130,7 +132,7 @@ func (c *checker) declare(p *parser, s *Stream) {
 	if s.ChangesOf != "" {
 		s.ChangesOf, s.Target = s.Target, rows.EventsOf(s.Target)
 	}
-	if hint := s.missingSinkOption(); hint != "" {
+	if hint := s.completeOptions(); hint != "" {
 		p.fail(s.at, s.Name+" is not complete", hint)
 	}
 	if hint := s.resolveTopic(); hint != "" {
@@ -139,12 +141,12 @@ func (c *checker) declare(p *parser, s *Stream) {
 	if s.onError && (s.Table || s.Sink.Kind != "") {
 		p.fail(s.at, s.Name+" cannot have a fault stream", "leave OnError out, and read the stream NAME-faults with another pipeline")
 	}
-	s.number()
+	s.initRowVariables()
 	c.Streams = append(c.Streams, s)
 }
 
-// number creates the variables of a row, numbered by position: one for each field, then the event time.
-func (s *Stream) number() {
+// initRowVariables creates the variables of a row, numbered by position: one for each field, then the event time.
+func (s *Stream) initRowVariables() {
 	for _, f := range s.Fields {
 		s.Row = append(s.Row, &ast.Variable{Name: f.Name, ID: len(s.Row)})
 	}
@@ -164,7 +166,7 @@ func (c *checker) check() {
 		c.fail(len(c.src), "the program has no query", "write INSERT INTO results SELECT ... FROM ...")
 	}
 	c.lower()
-	c.defaultPlacement()
+	c.setTriggerPlacement()
 	remaining := slices.Clone(c.statements)
 	for len(remaining) > 0 && c.err == nil {
 		// A query is checked after all queries that write its input, so that their fields are known. Rows pass the
@@ -176,11 +178,11 @@ func (c *checker) check() {
 			c.fail(remaining[0].at, remaining[0].from.text+" gets what is made of it", "a program cannot go in circles: write to another stream")
 			break
 		}
-		c.query(remaining[i])
+		c.checkQuery(remaining[i])
 		remaining = slices.Delete(remaining, i, i+1)
 	}
 	if c.err == nil {
-		c.connect()
+		c.markInputsAndOutputs()
 		c.checkDroppedOptions(c.fieldless)
 		c.checkTopicSources()
 	}
@@ -189,10 +191,10 @@ func (c *checker) check() {
 	}
 }
 
-// query checks a statement and adds the resulting query to the program.
-func (c *checker) query(s *statement) {
+// checkQuery checks a statement and adds the resulting query to the program.
+func (c *checker) checkQuery(s *statement) {
 	if s.change != nil {
-		c.changes(s)
+		c.checkChangeStatement(s)
 		return
 	}
 	q := &Query{Into: c.stream(s.into.text), Rate: s.rate, Ordered: s.ordered}
@@ -200,29 +202,29 @@ func (c *checker) query(s *statement) {
 	if q.Into != nil && q.Into.form == formSource {
 		c.fail(s.into.at, s.into.text+" is a source, which is only read", "declare another one with CREATE STREAM or CREATE SINK")
 	}
-	if r.from(s); c.err == nil {
-		r.parts(s)
+	if r.resolveInput(s); c.err == nil {
+		r.resolvePartitionKeys(s)
 	}
 	if c.err != nil {
 		return
 	}
-	q.Filter = condition(r.plain(s.filters))
-	r.window(s)
-	r.events(s)
+	q.Filter = condition(r.inputExpr(s.filters))
+	r.resolveWindow(s)
+	r.setWindowEvents(s)
 	if q.Window == nil {
-		q.Filter = conjoin(q.Filter, condition(r.plain(s.where)))
+		q.Filter = conjoin(q.Filter, condition(r.inputExpr(s.where)))
 	}
 	for _, w := range r.columns(s) {
 		if slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
 			c.fail(w.at, "the column "+w.text+" is there twice", "name one of them otherwise with AS")
 		}
-		q.Select = append(q.Select, Column{w.text, r.result(w.expr)})
+		q.Select = append(q.Select, Column{w.text, r.resultExpr(w.expr)})
 	}
 	if q.Window != nil && s.where != nil {
-		r.where(s)
+		r.resolveWhere(s)
 	}
 	if s.having != nil {
-		q.Having = conjoin(q.Having, condition(r.withColumns(s.having)))
+		q.Having = conjoin(q.Having, condition(r.havingExpr(s.having)))
 	}
 	if c.err != nil {
 		return
@@ -235,7 +237,7 @@ func (c *checker) query(s *statement) {
 		if strings.HasPrefix(s.into.text, "#") {
 			q.Into.inner = s.part
 		}
-		q.Into.number()
+		q.Into.initRowVariables()
 		c.Streams = append(c.Streams, q.Into)
 	}
 	c.orderColumns(s, q)
@@ -249,7 +251,7 @@ func (c *checker) query(s *statement) {
 // columns returns the columns of a statement, with the fields of its input in place of *.
 func (r *resolver) columns(s *statement) (out []selectColumn) {
 	q := r.query
-	if !s.all {
+	if !s.selectAll {
 		return s.columns
 	}
 	if q.Pattern != nil || q.Join != nil && q.Join.Table != nil || q.StreamJoin != nil {
@@ -257,27 +259,27 @@ func (r *resolver) columns(s *statement) (out []selectColumn) {
 	}
 	r.extended = r.extended || q.Join != nil
 	for _, f := range q.From.Fields {
-		e := ast.Expr(&ast.Ref{Pos: at(s.at), Name: f.Name})
+		e := ast.Expr(&ast.Ref{Pos: posAt(s.at), Name: f.Name})
 		if s.firstRow {
-			e = callOf(at(s.at), "first", e)
+			e = callOf(posAt(s.at), "first", e)
 		}
 		out = append(out, selectColumn{name{f.Name, s.at}, e})
 	}
 	return out
 }
 
-// from builds the input of a query.
-func (r *resolver) from(s *statement) {
+// resolveInput builds the input of a query.
+func (r *resolver) resolveInput(s *statement) {
 	q := r.query
 	r.reportIgnoredClause(s)
 	switch {
 	case len(s.stages) > 0:
-		r.pattern(s)
-	case s.each != nil:
-		r.each(s)
+		r.resolvePattern(s)
+	case s.tokenizer != nil:
+		r.resolveTokenizer(s)
 	case s.join != nil || s.alias.text != "":
-		if r.join(s); r.err == nil && q.Join != nil {
-			q.Join.On = q.From.guardKeys(q.Join.On) // r.join also serves UPDATE, which must find the nulls that it has inserted
+		if r.resolveJoin(s); r.err == nil && q.Join != nil {
+			q.Join.On = q.From.guardKeys(q.Join.On) // resolveJoin also serves UPDATE, which must find the nulls that it has inserted
 		}
 	default:
 		q.From = r.input(s.from)
@@ -289,11 +291,11 @@ func (r *resolver) reportIgnoredClause(s *statement) {
 	var offset int
 	var clause string
 	switch {
-	case len(s.stages) > 0 && s.each != nil:
-		offset, clause = s.each.at, "a tokenizer after a pattern"
+	case len(s.stages) > 0 && s.tokenizer != nil:
+		offset, clause = s.tokenizer.at, "a tokenizer after a pattern"
 	case len(s.stages) > 0 && s.join != nil:
 		offset, clause = s.join.other.at, "a JOIN after a pattern"
-	case s.each != nil && s.join != nil:
+	case s.tokenizer != nil && s.join != nil:
 		offset, clause = s.join.other.at, "a JOIN after a tokenizer"
 	default:
 		return
@@ -333,7 +335,7 @@ func (c *checker) input(from name) *Stream {
 func (c *checker) orderColumns(s *statement, q *Query) {
 	if c.imported && len(q.Select) == len(q.Into.Fields) { // the reference system goes by position
 		for i, f := range q.Into.Fields {
-			if column := &q.Select[i]; q.Into.field(column.Name) < 0 && !slices.ContainsFunc(q.Select, func(other Column) bool { return other.Name == f.Name }) {
+			if column := &q.Select[i]; q.Into.fieldIndex(column.Name) < 0 && !slices.ContainsFunc(q.Select, func(other Column) bool { return other.Name == f.Name }) {
 				c.warn("the column " + column.Name + " fills the field " + f.Name + " of " + q.Into.Name + ", which has its position")
 				column.Name, c.extended = f.Name, true
 			}
@@ -349,15 +351,15 @@ func (c *checker) orderColumns(s *statement, q *Query) {
 		out = append(out, q.Select[i])
 	}
 	for _, column := range q.Select {
-		if q.Into.field(column.Name) < 0 {
-			c.fail(s.at, q.Into.Name+" has no field "+column.Name, "it has "+names(q.Into.Fields))
+		if q.Into.fieldIndex(column.Name) < 0 {
+			c.fail(s.at, q.Into.Name+" has no field "+column.Name, "it has "+formatFieldNames(q.Into.Fields))
 			return
 		}
 	}
 	q.Select = out
 }
 
-func names(fields []Field) string {
+func formatFieldNames(fields []Field) string {
 	return shortenedList(fieldNames(fields))
 }
 

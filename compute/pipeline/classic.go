@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// classicForms has the declaration that each classic annotation stands for.
+// classicForms maps each annotation of the reference system's older ("classic") syntax to the kind of declaration that it stands for.
 var classicForms = map[string]form{"source": formSource, "sink": formSink, "store": formStore}
 
 // declareAnnotated declares a stream or table with the annotations that precede it. Each @sink after the first classic
@@ -24,14 +24,14 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 				a.settings[k].text = "onerror.action"
 			}
 		case i == 0 && kind == formStore && s.form == formStream:
-			c.ignore("@store before the stream "+s.Name, "it belongs before a table")
+			c.warnIgnored("@store before the stream "+s.Name, "it belongs before a table")
 			continue
 		case i == 0 && (s.form == formStream || s.form == formTable && kind == formStore):
 			s.form = kind
 		case kind == formSink && (s.form == formSink || s.form == formSource) && len(c.statements) < maxStatements:
 			target = &Stream{Name: s.Name + "_" + strconv.Itoa(i+1), Target: s.Name, at: a.at, form: formSink, Fields: s.Fields}
 			copies = append(copies, target)
-			c.statements = append(c.statements, &statement{at: a.at, all: true, from: name{s.Name, a.at}, into: name{target.Name, a.at}})
+			c.statements = append(c.statements, &statement{at: a.at, selectAll: true, from: name{s.Name, a.at}, into: name{target.Name, a.at}})
 		default:
 			p.fail(a.at, s.Name+" cannot have this @"+a.text, "write one @source before a stream, or one @store before a table")
 		}
@@ -58,9 +58,9 @@ func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
 	}
 	for _, o := range a.settings {
 		if o.text == "collection" && strings.EqualFold(kind, "c8streams") || o.text == "stream" && s.RepliesOf() != "" {
-			c.ignore("the option "+o.text, "the type "+kind+" does not use it")
-		} else if hint := c.option(s, o.text, o.value); hint != "" {
-			p.fail(o.at, s.Name+" cannot have "+o.text+" = '"+shortened(o.value)+"'", hint)
+			c.warnIgnored("the option "+o.text, "the type "+kind+" does not use it")
+		} else if hint := c.applyOption(s, o.text, o.value); hint != "" {
+			p.fail(o.at, s.Name+" cannot have "+o.text+" = '"+abbreviate(o.value)+"'", hint)
 		}
 	}
 }

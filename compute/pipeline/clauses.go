@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// joinClause is JOIN as it was written.
+// joinClause is a parsed JOIN clause.
 type joinClause struct {
 	other, alias   name
 	outer          [2]bool // per side: rows without a match are kept
@@ -24,7 +24,7 @@ type joinClause struct {
 	groupColumns   []string   // see aggregation.groupColumns
 }
 
-// partition is PARTITION WITH (...) as it was written.
+// partition is a parsed PARTITION WITH (...) clause.
 type partition struct {
 	at   int
 	keys []partKey
@@ -35,7 +35,7 @@ type partKey struct {
 	key    ast.Expr
 }
 
-// changeClause is UPDATE, DELETE or UPDATE OR INSERT INTO as it was written.
+// changeClause is a parsed UPDATE, DELETE or UPDATE OR INSERT INTO clause.
 type changeClause struct {
 	kind   Change
 	insert bool // a missing document is inserted
@@ -43,7 +43,7 @@ type changeClause struct {
 	on     ast.Expr
 }
 
-func (p *parser) joins() bool {
+func (p *parser) atJoin() bool {
 	for _, word := range []string{"JOIN", "LEFT", "RIGHT", "FULL", "INNER", "UNIDIRECTIONAL"} {
 		if p.current.is(word) {
 			return true
@@ -78,7 +78,7 @@ func (p *parser) join(s *statement) *joinClause {
 		case p.accept("["):
 			j.filter = conjoin(j.filter, p.expr())
 			p.expect("]")
-		case j.window == nil && (p.isSign("#") || p.current.is("WINDOW")):
+		case j.window == nil && (p.isSymbol("#") || p.current.is("WINDOW")):
 			j.window = p.windowClause()
 		case p.acceptKeyword("AS"):
 			j.alias = p.name("another name for " + j.other.text)
@@ -128,7 +128,7 @@ func (p *parser) rate() *Rate {
 		}
 	}
 	p.expectKeyword("EVERY")
-	if begin := p.current; p.current.kind == number && p.tokens[0].is("EVENTS") {
+	if begin := p.current; p.current.kind == tokenNumber && p.tokens[0].is("EVENTS") {
 		r.Every, _ = strconv.ParseInt(begin.text, 10, 64)
 		r.Events = true
 		p.next()
@@ -192,11 +192,11 @@ func (p *parser) partition(c *checker) {
 		if p.accept(";") {
 			continue
 		}
-		if p.isSign("@") {
+		if p.isSymbol("@") {
 			p.annotation(c)
 			continue
 		}
-		if p.current.kind == endOfText {
+		if p.current.kind == tokenEOF {
 			p.unexpected("END after the queries of the partition")
 			return
 		}
@@ -204,7 +204,7 @@ func (p *parser) partition(c *checker) {
 			p.fail(p.current.at, fmt.Sprintf("the program has more than %d statements", maxStatements), "divide it into several pipelines")
 			return
 		}
-		s := p.insert(&statement{at: p.current.at, part: block})
+		s := p.query(&statement{at: p.current.at, part: block})
 		if c.statements = append(c.statements, s); !p.current.is("END") {
 			p.expect(";")
 		}
@@ -229,7 +229,7 @@ func (p *parser) partKey() ast.Expr {
 			break
 		}
 	}
-	out := null(p.current.at)
+	out := nullLiteral(p.current.at)
 	for i := len(parts) - 1; i >= 0; i-- {
 		pos := parts[i].when.At()
 		out = &ast.Ternary{Pos: pos, Cond: parts[i].when, Then: &ast.Literal{Pos: pos, Value: value.String(parts[i].name)}, Else: out}
@@ -245,31 +245,31 @@ func (p *parser) trigger(c *checker) {
 	p.acceptKeyword("AT") // the classic form
 	switch {
 	case p.acceptKeyword("EVERY"):
-		s.Trigger.every(p, p.expectDuration(), offset)
+		s.Trigger.setInterval(p, p.expectDuration(), offset)
 	case p.acceptKeyword("WITH"):
 		p.expect("(")
 		option := p.name("interval or expression")
 		p.expect("=")
 		if offset = p.current.at; strings.EqualFold(option.text, "interval") {
-			s.Trigger.every(p, p.expectDuration(), offset)
+			s.Trigger.setInterval(p, p.expectDuration(), offset)
 		} else {
-			s.Trigger.expression(p, p.string(), offset)
+			s.Trigger.setSchedule(p, p.string(), offset)
 		}
 		p.expect(")")
 	default:
-		s.Trigger.expression(p, p.string(), offset)
+		s.Trigger.setSchedule(p, p.string(), offset)
 	}
 	if p.err == nil {
 		c.declare(p, s)
 	}
 }
 
-func (t *Trigger) every(p *parser, ms int64, at int) {
-	t.expression(p, "every "+strconv.FormatInt(ms, 10)+"ms", at)
+func (t *Trigger) setInterval(p *parser, ms int64, at int) {
+	t.setSchedule(p, "every "+strconv.FormatInt(ms, 10)+"ms", at)
 }
 
-// expression parses the timing of a trigger: 'start', a schedule, or a cron expression with a leading seconds field of 0, as other systems write it.
-func (t *Trigger) expression(p *parser, text string, at int) {
+// setSchedule parses the timing of a trigger: 'start', a schedule, or a cron expression with a leading seconds field of 0, as other systems write it.
+func (t *Trigger) setSchedule(p *parser, text string, at int) {
 	if t.Start = strings.EqualFold(text, "start"); t.Start || p.err != nil {
 		return
 	}

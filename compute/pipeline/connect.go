@@ -9,8 +9,8 @@ import (
 // maxInputs limits the streams of the fabric that a program reads.
 const maxInputs = 10
 
-// connect decides which streams are inputs and outputs in the fabric.
-func (c *checker) connect() {
+// markInputsAndOutputs decides which streams are inputs and outputs in the fabric.
+func (c *checker) markInputsAndOutputs() {
 	inputs := 0
 	for _, s := range c.Streams {
 		external := s.read && !s.written && !s.Table
@@ -35,7 +35,7 @@ func (c *checker) connect() {
 		if slices.ContainsFunc(q.Into.lookupFields, func(field string) bool { return field != keyField }) && !slices.ContainsFunc(q.Select, func(column Column) bool { return column.Name == keyField }) {
 			q.Select = append(q.Select, Column{keyField, newKey(q.Into.at)}) // so that a later row of the same step finds the document
 		}
-		if q.Into.Table && !q.Into.Local && q.Window != nil && c.Placement == ByOrigin && q.Into.field("_key") >= 0 {
+		if q.Into.Table && !q.Into.Local && q.Window != nil && c.Placement == ByOrigin && q.Into.fieldIndex("_key") >= 0 {
 			c.fail(q.Into.at, "each location has results of its own for the events that were published there, and would overwrite those of the others in "+q.Into.Name,
 				"write @App:placement('one') or 'key' above the program, or leave _key out")
 		}
@@ -49,8 +49,8 @@ func (c *checker) connect() {
 	}
 }
 
-// defaultPlacement sets the placement "one" for a program that reads only triggers and declares no placement.
-func (c *checker) defaultPlacement() {
+// setTriggerPlacement sets the placement "one" for a program that reads only triggers and declares no placement.
+func (c *checker) setTriggerPlacement() {
 	triggers := false
 	for _, s := range c.Streams {
 		read := slices.ContainsFunc(c.statements, func(stmt *statement) bool { return stmt.reads(s.Name) })

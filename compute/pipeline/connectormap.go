@@ -17,7 +17,7 @@ const (
 	maxMappedBytes  = 4 << 20
 )
 
-// mapping says how a source turns a reply or a Kafka record into events.
+// mapping says how a source turns a Kafka record, or the reply to a sink's call, into events.
 type mapping struct {
 	text       bool                      // the payload is not JSON
 	enclosing  []string                  // the path to the events
@@ -35,31 +35,32 @@ type attribute struct {
 }
 
 var (
-	attributeForm = regexp.MustCompile(`\s*(\w+)\s*=\s*(?:'([^']*)'|"([^"]*)"|([^,'"\s]+))\s*(?:,|$)`)
-	groupForm     = regexp.MustCompile(`^(\w+)(?:\[(\d{1,3})\])?$`)
-	pathForm      = regexp.MustCompile(`^(?:\$|[\pL\d_-]+)(?:\.[\pL\d_@-]+|\[\d+\])*$`)
+	attributeRegexp = regexp.MustCompile(`\s*(\w+)\s*=\s*(?:'([^']*)'|"([^"]*)"|([^,'"\s]+))\s*(?:,|$)`)
+	groupRegexp     = regexp.MustCompile(`^(\w+)(?:\[(\d{1,3})\])?$`)
+	pathRegexp      = regexp.MustCompile(`^(?:\$|[\pL\d_-]+)(?:\.[\pL\d_@-]+|\[\d+\])*$`)
 )
 
-// option applies an option whose name followed "map.".
-func (m *mapping) option(option, setting string) (hint string, known bool) {
+// applyOption applies an option with the prefix "map.", which the caller has removed. hint is empty on success, and otherwise
+// says what to write instead.
+func (m *mapping) applyOption(option, setting string) (hint string, known bool) {
 	switch kind, name, _ := strings.Cut(option, "."); {
 	case option == "type" && strings.EqualFold(setting, "passThrough"):
 	case option == "type":
-		m.text, hint = either(setting, "text", "json")
+		m.text, hint = parseChoice(setting, "text", "json")
 	case option == "enclosing.element" && setting == "$.*": // the elements of an array or the content of the envelope, as by default
 	case option == "enclosing.element":
-		m.enclosing, hint = memberPath(setting)
+		m.enclosing, hint = parseJSONPath(setting)
 	case option == "attributes":
-		if attributeForm.ReplaceAllString(setting, "") != "" {
+		if attributeRegexp.ReplaceAllString(setting, "") != "" {
 			return `write map.attributes = "town = '$.address.town', id = 'trp:id'"`, true
 		}
-		for _, found := range attributeForm.FindAllStringSubmatch(setting, -1) {
-			if hint = m.add(found[1], found[2]+found[3]+found[4]); hint != "" {
+		for _, found := range attributeRegexp.FindAllStringSubmatch(setting, -1) {
+			if hint = m.addAttribute(found[1], found[2]+found[3]+found[4]); hint != "" {
 				break
 			}
 		}
 	case kind == "attributes":
-		hint = m.add(name, setting)
+		hint = m.addAttribute(name, setting)
 	case kind == "regex":
 		pattern, err := regexp.Compile(setting)
 		if err != nil {
@@ -75,21 +76,21 @@ func (m *mapping) option(option, setting string) (hint string, known bool) {
 	return hint, true
 }
 
-func memberPath(text string) (steps []string, hint string) {
-	if !pathForm.MatchString(text) {
+func parseJSONPath(text string) (steps []string, hint string) {
+	if !pathRegexp.MatchString(text) {
 		return nil, "write a path of names and indexes, as in '$.items[0].name'"
 	}
 	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("$.[]", r) }), ""
 }
 
-func (m *mapping) add(field, from string) (hint string) {
+func (m *mapping) addAttribute(field, from string) (hint string) {
 	a := attribute{field: field}
 	if property, ok := strings.CutPrefix(from, "trp:"); ok && property != "" {
 		a.property = property
 	} else {
-		a.path, hint = memberPath(from)
+		a.path, hint = parseJSONPath(from)
 	}
-	if found := groupForm.FindStringSubmatch(from); found != nil {
+	if found := groupRegexp.FindStringSubmatch(from); found != nil {
 		a.pattern = strings.ToLower(found[1])
 		a.group, _ = strconv.Atoi(found[2]) // 0 for the whole match
 	}
@@ -115,11 +116,11 @@ func (m *mapping) resolve(fields []Field) (hint string) {
 			at = slices.IndexFunc(fields, func(f Field) bool { return strings.EqualFold(f.Name, a.field) })
 		}
 		if at < 0 {
-			return shortened(a.field) + " is not a field: it has " + names(fields)
+			return abbreviate(a.field) + " is not a field: it has " + formatFieldNames(fields)
 		}
 		a.field = fields[at].Name
 		if slices.ContainsFunc(m.attributes[:i], func(earlier attribute) bool { return earlier.field == a.field }) {
-			return "name " + shortened(a.field) + " only once in map.attributes"
+			return "name " + abbreviate(a.field) + " only once in map.attributes"
 		}
 		if pattern := m.patterns[a.pattern]; m.text && a.property == "" && (pattern == nil || a.group > pattern.NumSubexp()) {
 			return textHint
@@ -139,7 +140,7 @@ func (s *Stream) Events(payload []byte, property func(name string) value.Value) 
 	size := 0
 	for _, item := range items {
 		event := item
-		if inner, _ := item.Get("event"); inner.Kind() == value.KindObject && len(item.Members()) == 1 && s.field("event") < 0 {
+		if inner, _ := item.Get("event"); inner.Kind() == value.KindObject && len(item.Members()) == 1 && s.fieldIndex("event") < 0 {
 			event = inner // the envelope of the reference system
 		}
 		if event.Kind() != value.KindObject {
@@ -176,7 +177,7 @@ func (m *mapping) items(payload []byte) ([]value.Value, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the payload is not JSON: %w", err)
 	}
-	if content = memberAt(content, m.enclosing); content.Kind() == value.KindArray {
+	if content = valueAtPath(content, m.enclosing); content.Kind() == value.KindArray {
 		return content.Items(), nil
 	}
 	if content.IsNull() && len(m.enclosing) > 0 {
@@ -185,7 +186,7 @@ func (m *mapping) items(payload []byte) ([]value.Value, error) {
 	return []value.Value{content}, nil
 }
 
-func memberAt(v value.Value, steps []string) value.Value {
+func valueAtPath(v value.Value, steps []string) value.Value {
 	for _, step := range steps {
 		if v.Kind() != value.KindArray {
 			v, _ = v.Get(step)
@@ -201,13 +202,13 @@ func memberAt(v value.Value, steps []string) value.Value {
 }
 
 func (s *Stream) attributeValue(a *attribute, item value.Value, property func(string) value.Value) (value.Value, error) {
-	m, wantsText := &s.Connector.mapping, s.Fields[s.field(a.field)].Type == String
+	m, wantsText := &s.Connector.mapping, s.Fields[s.fieldIndex(a.field)].Type == String
 	var v value.Value
 	switch {
 	case a.property != "":
 		v = property(a.property)
 	case !m.text:
-		v = memberAt(item, a.path)
+		v = valueAtPath(item, a.path)
 	default:
 		found := m.patterns[a.pattern].FindStringSubmatch(item.Str())
 		if found == nil {

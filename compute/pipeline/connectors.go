@@ -24,7 +24,8 @@ const maxStreamName = 64
 // maxKafkaStreams limits the sources and sinks of Kafka in a program, since each has its own connections and buffers.
 const maxKafkaStreams = 10
 
-// Connector holds the options of a source or sink of Kafka, of a source of replies, or of a sink whose calls can have replies.
+// Connector holds the options of a Kafka source or sink, of a sink that makes calls (HTTP requests or saved queries), or of a
+// source that receives the replies to those calls.
 type Connector struct {
 	Kafka        *Kafka   // nil for the others
 	SinkID       string   // pairs a sink with the sources of its replies
@@ -57,7 +58,7 @@ func (s *Stream) Kafka() *Kafka {
 	return s.Connector.Kafka
 }
 
-// RepliesOf returns the kind of the sink whose replies a source has. It is empty for other streams.
+// RepliesOf returns the kind of sink whose replies this source receives. It is empty for other streams.
 func (s *Stream) RepliesOf() SinkKind {
 	if s.Connector == nil {
 		return ""
@@ -65,7 +66,7 @@ func (s *Stream) RepliesOf() SinkKind {
 	return s.Connector.repliesOf
 }
 
-// TakesReply reports whether an input wants a reply of a sink. The status is 0 for the result of a saved query.
+// TakesReply reports whether this input receives a sink's reply with the given HTTP status. The status is 0 for the result of a saved query.
 func (s *Stream) TakesReply(sinkID string, status int) bool {
 	switch k := s.Connector; {
 	case !s.Input || s.RepliesOf() == "" || k.SinkID != sinkID:
@@ -79,43 +80,44 @@ func (s *Stream) TakesReply(sinkID string, status int) bool {
 	}
 }
 
-// connector returns the Connector, which it creates if necessary.
-func (s *Stream) connector() *Connector {
+// ensureConnector returns the Connector, which it creates if necessary.
+func (s *Stream) ensureConnector() *Connector {
 	if s.Connector == nil {
 		s.Connector = &Connector{}
 	}
 	return s.Connector
 }
 
-// connectorType applies the option type, if it is that of a connector.
-func (s *Stream) connectorType(setting string) (known bool) {
+// setConnectorType applies the option "type" if it names a connector, and reports whether it did.
+func (s *Stream) setConnectorType(setting string) (known bool) {
 	switch source, sink := s.form == formSource, s.form == formSink; {
 	case s.Connector != nil || s.Sink.Kind != "" || s.ChangesOf != "":
 		return false
 	case setting == "kafka" && (source || sink):
-		s.connector().Kafka, s.Sink.Kind = &Kafka{}, ToKafka
+		s.ensureConnector().Kafka, s.Sink.Kind = &Kafka{}, ToKafka
 	case sink && setting == "http-call":
 		s.Connector, s.Sink.Kind = &Connector{}, ToHTTP
 	case sink && setting == "restql-call":
 		s.Connector, s.Sink.Kind = &Connector{}, ToQuery
 	case source && setting == "http-call-response":
-		s.connector().repliesOf = ToHTTP
+		s.ensureConnector().repliesOf = ToHTTP
 	case source && (setting == "query-worker" || setting == "restql-call-response"):
-		s.connector().repliesOf = ToQuery
+		s.ensureConnector().repliesOf = ToQuery
 	default:
 		return false
 	}
 	return true
 }
 
-// connectorOption applies an option of a connector. known reports whether it is one.
-func (s *Stream) connectorOption(option, setting string) (hint string, known bool) {
+// applyConnectorOption applies an option if it belongs to connectors, which known reports. hint is empty on success, and
+// otherwise says what to write instead.
+func (s *Stream) applyConnectorOption(option, setting string) (hint string, known bool) {
 	k := s.Connector
 	switch {
 	case option == "type" && k != nil:
 		return "write one type", true
 	case option == "type":
-		if known = s.connectorType(setting); known && s.streamOption != "" {
+		if known = s.setConnectorType(setting); known && s.streamOption != "" {
 			hint = "write the type before " + s.streamOption
 		}
 		return hint, known
@@ -126,11 +128,11 @@ func (s *Stream) connectorOption(option, setting string) (hint string, known boo
 		if s.Sink.Kind != ToHTTP && s.Sink.Kind != ToQuery && s.RepliesOf() == "" {
 			return "write type = 'http-call', 'http-call-response' or 'query-worker' before it", true
 		}
-		s.connector().SinkID = setting
+		s.ensureConnector().SinkID = setting
 	case option == "ignore.params" && s.Sink.Kind == ToQuery:
-		s.connector().IgnoreParams, hint = either(setting, "true", "false")
+		s.ensureConnector().IgnoreParams, hint = parseChoice(setting, "true", "false")
 	case option == "restql.name" && s.Sink.Kind == ToQuery:
-		s.Connector, s.Sink.Target = s.connector(), setting
+		s.Connector, s.Sink.Target = s.ensureConnector(), setting
 	case option == "method" && s.Sink.Kind == ToHTTP && k != nil && strings.EqualFold(setting, "GET"):
 		s.Sink.Method = "GET"
 	case k == nil || k.Kafka == nil && k.repliesOf == "":
@@ -140,9 +142,9 @@ func (s *Stream) connectorOption(option, setting string) (hint string, known boo
 	case option == "http.status.code" && k.repliesOf == ToHTTP:
 		hint = k.setStatus(setting)
 	case strings.HasPrefix(option, "map.") && s.form == formSource:
-		return k.mapping.option(strings.TrimPrefix(option, "map."), setting)
+		return k.mapping.applyOption(strings.TrimPrefix(option, "map."), setting)
 	case k.Kafka != nil:
-		return k.kafkaOption(s.form == formSource, option, setting)
+		return k.applyKafkaOption(s.form == formSource, option, setting)
 	case option == "topic":
 		hint = "replies have no topic"
 	default:
@@ -151,8 +153,8 @@ func (s *Stream) connectorOption(option, setting string) (hint string, known boo
 	return hint, true
 }
 
-// either reads a setting with two values, and reports whether it is the first.
-func either(setting, first, second string) (isFirst bool, hint string) {
+// parseChoice reads a setting with two values, and reports whether it is the first.
+func parseChoice(setting, first, second string) (isFirst bool, hint string) {
 	if isFirst = strings.EqualFold(setting, first); !isFirst && !strings.EqualFold(setting, second) {
 		hint = "it is '" + first + "' or '" + second + "'"
 	}
@@ -170,15 +172,15 @@ func (k *Connector) setStatus(pattern string) (hint string) {
 	return "write a status or a regular expression for some, as in '200' or '4..'"
 }
 
-// missingConnectorOption completes a connector once its fields are known, and names an option that it lacks.
-func (s *Stream) missingConnectorOption() (hint string) {
+// completeConnector validates a connector once the stream's fields are known. It returns a hint for a missing or invalid option, or "".
+func (s *Stream) completeConnector() (hint string) {
 	switch k := s.Connector; {
 	case k == nil:
 		return ""
 	case k.repliesOf != "" && k.SinkID == "":
 		return "write sink.id = 'name' here and in the sink"
 	case k.Kafka != nil:
-		if hint := k.Kafka.missingOption(s); hint != "" {
+		if hint := k.Kafka.complete(s); hint != "" {
 			return hint
 		}
 	}
@@ -219,7 +221,7 @@ func (c *checker) linkConnector(s *Stream) {
 	}
 	for _, a := range k.mapping.attributes {
 		if a.property != "" && !slices.Contains(properties, a.property) {
-			c.fail(s.at, s.Name+" has no property trp:"+shortened(a.property), "known are "+shortenedList(properties))
+			c.fail(s.at, s.Name+" has no property trp:"+abbreviate(a.property), "known are "+shortenedList(properties))
 		}
 	}
 }
@@ -256,7 +258,7 @@ func (c *checker) replyProperties(source *Stream) (properties []string) {
 		}
 	}
 	if !found {
-		c.fail(source.at, "no sink of the type "+string(k.repliesOf)+" has sink.id = '"+shortened(k.SinkID)+"'", "declare that sink in this program")
+		c.fail(source.at, "no sink of the type "+string(k.repliesOf)+" has sink.id = '"+abbreviate(k.SinkID)+"'", "declare that sink in this program")
 	}
 	if k.repliesOf == ToHTTP {
 		properties = append(properties, StatusProperty)
@@ -264,11 +266,11 @@ func (c *checker) replyProperties(source *Stream) (properties []string) {
 	return properties
 }
 
-var plainName = regexp.MustCompile(`^\w+$`)
+var identifierRegexp = regexp.MustCompile(`^\w+$`)
 
 // connectorStream names the stream of a connector. The middle part has no hyphen, so the streams of two pipelines differ.
 func connectorStream(pipeline, name, suffix string) string {
-	if len(pipeline+"-"+name+suffix) > maxStreamName || !plainName.MatchString(name) {
+	if len(pipeline+"-"+name+suffix) > maxStreamName || !identifierRegexp.MatchString(name) {
 		name = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(name)))
 	}
 	return pipeline + "-" + name + suffix

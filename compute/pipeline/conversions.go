@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// conversionFamily has the functions that convert units. Their names are case-sensitive, because Mm is not mm.
+// conversionFamily is the namespace of the functions that convert units. Their names are case-sensitive, because Mm is not mm.
 const conversionFamily = "unitconversion"
 
 // measure is a unit with its size in the smallest unit of its quantity.

@@ -23,8 +23,8 @@ const (
 	parsesJSON       = "json: functions parse texts"
 )
 
-// differs records that one of the differences above affects the program.
-func (c *checker) differs(meaning string) { c.differences[meaning] = true }
+// recordDifference records that one of the differences above affects the program.
+func (c *checker) recordDifference(difference string) { c.differences[difference] = true }
 
 // warn records a warning for the deployment.
 func (p *Program) warn(text string) {
@@ -40,13 +40,13 @@ func (p *Program) languageWarnings() []string {
 	}
 	c := read(p.src, 2, p.Placement)
 	for _, q := range c.Queries {
-		q.findDifferences(c.differs)
+		q.findDifferences(c.recordDifference)
 		if q.Window != nil && q.Window.Kind == Running && q.Into.read { // later windows can make it wait
-			c.differs(sortsEvents)
+			c.recordDifference(sortsEvents)
 		}
 	}
 	if c.err != nil {
-		c.differs("the program is refused, as " + c.err.Message)
+		c.recordDifference("the program is refused, as " + c.err.Message)
 	}
 	if len(c.differences) == 0 {
 		return nil
@@ -55,8 +55,8 @@ func (p *Program) languageWarnings() []string {
 		": write @App:language('2') above it, or @App:language('1') to keep its meaning without this warning"}
 }
 
-// findDifferences calls differs for each difference between the languages that affects a checked query.
-func (q *Query) findDifferences(differs func(meaning string)) {
+// findDifferences calls record for each difference between the languages that affects a checked query.
+func (q *Query) findDifferences(record func(meaning string)) {
 	expressions := []ast.Expr{q.Filter, q.Having}
 	var matches []ast.Expr // null keys match nothing in either language
 	for _, column := range q.Select {
@@ -66,13 +66,13 @@ func (q *Query) findDifferences(differs func(meaning string)) {
 		expressions = append(expressions, part.Key)
 	}
 	if q.Pattern != nil || q.Rate != nil {
-		differs(sortsEvents)
+		record(sortsEvents)
 	}
 	for i := 0; q.Pattern != nil && i < len(q.Pattern.Stages); i++ {
 		matches = append(matches, q.Pattern.Stages[i].Filter)
 	}
 	if q.HasFractionalKeys() {
-		differs(equatesNumbers)
+		record(equatesNumbers)
 	}
 	if q.Each != nil {
 		expressions = append(expressions, q.Each.Source)
@@ -83,14 +83,14 @@ func (q *Query) findDifferences(differs func(meaning string)) {
 	if j := q.StreamJoin; j != nil {
 		matches, expressions = append(matches, j.On), append(expressions, j.Sides[0].Filter, j.Sides[1].Filter)
 		if j.Sides[0].Outer || j.Sides[1].Outer {
-			differs(outerJoinsWait)
+			record(outerJoinsWait)
 		}
 		if j.Sides[0].Kind != Sliding || j.Sides[1].Kind != Sliding {
-			differs(sortsEvents)
+			record(sortsEvents)
 		}
 	}
 	if w := q.Window; w != nil {
-		w.findDifferences(differs)
+		w.findDifferences(record)
 		expressions = append(append(expressions, w.Unique), w.Keys...)
 		for _, a := range w.Aggregates {
 			expressions = append(expressions, a.Arg)
@@ -99,14 +99,14 @@ func (q *Query) findDifferences(differs func(meaning string)) {
 	for i, e := range slices.Concat(matches, expressions) {
 		ast.Walk(e, func(e ast.Expr) bool {
 			if q.From.comparesOwnFields(e) {
-				differs(threeValuedLogic)
+				record(threeValuedLogic)
 			}
 			switch call, ok := e.(*ast.Call); {
 			case !ok:
 			case call.Name == quotientCall:
-				differs(dividesIntegers)
+				record(dividesIntegers)
 			case strings.HasPrefix(call.Name, logicPrefix), call.Name == presentCall && i >= len(matches):
-				differs(threeValuedLogic)
+				record(threeValuedLogic)
 			}
 			return true
 		})
@@ -121,7 +121,7 @@ func (s *Stream) comparesOwnFields(e ast.Expr) bool {
 		return false
 	}
 	call, ok := and.R.(*ast.Call)
-	return ok && call.Name == presentCall && len(s.owners(and.L)) == 1
+	return ok && call.Name == presentCall && len(s.qualifiersIn(and.L)) == 1
 }
 
 // HasFractionalKeys reports whether a query tells rows apart by a field of the type DOUBLE or FLOAT, in which 7 is often written as 7.0.
@@ -139,7 +139,7 @@ func (q *Query) HasFractionalKeys() bool {
 	for i := 0; q.StreamJoin != nil && i < len(q.StreamJoin.Sides); i++ {
 		keys = append(keys, &ast.Ref{Var: q.StreamJoin.Sides[i].JoinField})
 	}
-	return slices.ContainsFunc(keys, q.From.isFractional) || slices.ContainsFunc(q.Parts, func(p Part) bool { return p.Stream.isFractional(p.Key) })
+	return slices.ContainsFunc(keys, q.From.isFractional) || slices.ContainsFunc(q.Parts, func(p PartitionKey) bool { return p.Stream.isFractional(p.Key) })
 }
 
 func (s *Stream) isFractional(e ast.Expr) bool {
@@ -147,15 +147,15 @@ func (s *Stream) isFractional(e ast.Expr) bool {
 	return ok && x.Var != nil && x.Var.ID < len(s.Fields) && s.Fields[x.Var.ID].Type.widened() == Double
 }
 
-func (w *Window) findDifferences(differs func(meaning string)) {
+func (w *Window) findDifferences(record func(meaning string)) {
 	needsOrder := slices.ContainsFunc(w.Aggregates, func(a AggregateCall) bool { return a.Kind == "first" || a.Kind == "last" || a.Kind == "collect" })
 	if w.Kind == Sliding || w.Kind == LastRows || w.Kind == Batch || needsOrder && w.Kind != Running {
-		differs(sortsEvents)
+		record(sortsEvents)
 	}
 	if w.Shared {
-		differs(sharesLength)
+		record(sharesLength)
 	}
 	if w.Offset != 0 {
-		differs(weeksFromMonday)
+		record(weeksFromMonday)
 	}
 }

@@ -39,14 +39,14 @@ var tokenizers = []Tokenizer{
 // jsonIn selects a path in a JSON value or in a JSON text.
 const jsonIn = `VALUE(IS_STRING(@json) ? JSON_PARSE(@json) : @json, @path)`
 
-// eachCall is a tokenizer call as it was written.
+// eachCall is a parsed tokenizer call.
 type eachCall struct {
 	name
 	args []ast.Expr
 }
 
-// each reads #family:tokenize(...) after a stream.
-func (p *parser) each() *eachCall {
+// tokenizerCall reads #family:tokenize(...) after a stream.
+func (p *parser) tokenizerCall() *eachCall {
 	p.expect("#")
 	call, ok := p.primary().(*ast.Call)
 	if !ok {
@@ -56,24 +56,24 @@ func (p *parser) each() *eachCall {
 	return &eachCall{name{call.Name, call.Pos.Offset}, call.Args}
 }
 
-// each builds the input of a query that iterates over a list or an object.
-func (r *resolver) each(s *statement) {
-	if strings.EqualFold(s.each.text, "json:tokenizeAsObject") {
-		s.each.text, r.extended = "json:tokenize", true
+// resolveTokenizer builds the input of a query that iterates over a list or an object.
+func (r *resolver) resolveTokenizer(s *statement) {
+	if strings.EqualFold(s.tokenizer.text, "json:tokenizeAsObject") {
+		s.tokenizer.text, r.extended = "json:tokenize", true
 	}
-	i := slices.IndexFunc(tokenizers, func(t Tokenizer) bool { return strings.EqualFold(t.Name, s.each.text) })
+	i := slices.IndexFunc(tokenizers, func(t Tokenizer) bool { return strings.EqualFold(t.Name, s.tokenizer.text) })
 	if i < 0 {
 		var known []string
 		for k := range tokenizers {
 			known = append(known, tokenizers[k].Signature())
 		}
-		r.fail(s.each.at, "unknown function "+shortened(s.each.text)+"() after a stream", cmp.Or(refusedFunction(s.each.text), "known are "+strings.Join(known, ", ")))
+		r.fail(s.tokenizer.at, "unknown function "+abbreviate(s.tokenizer.text)+"() after a stream", cmp.Or(refusedFunctionHint(s.tokenizer.text), "known are "+strings.Join(known, ", ")))
 		return
 	}
 	t := &tokenizers[i]
 	f := Function{Name: t.Name, Params: t.Params, Definition: t.definition}
-	if minArgs, maxArgs := f.arity(); len(s.each.args) < minArgs || len(s.each.args) > maxArgs {
-		r.fail(s.each.at, t.Name+"() has the wrong number of arguments", "write "+t.Signature())
+	if minArgs, maxArgs := f.arity(); len(s.tokenizer.args) < minArgs || len(s.tokenizer.args) > maxArgs {
+		r.fail(s.tokenizer.at, t.Name+"() has the wrong number of arguments", "write "+t.Signature())
 		return
 	}
 	from := r.input(s.from)
@@ -84,14 +84,14 @@ func (r *resolver) each(s *statement) {
 	for _, f := range from.Fields {
 		row.Fields = append(row.Fields, Field{f.Name, f.Type, s.alias.text})
 	}
-	row.Fields = append(row.Fields, Field{owner: s.alias.text}, Field{owner: s.alias.text}) // the element's position and value
-	row.number()
+	row.Fields = append(row.Fields, Field{qualifier: s.alias.text}, Field{qualifier: s.alias.text}) // the element's position and value
+	row.initRowVariables()
 	r.query.From = row
-	args := make([]ast.Expr, len(s.each.args))
+	args := make([]ast.Expr, len(s.tokenizer.args))
 	for i := range args {
-		args[i] = r.plain(s.each.args[i])
+		args[i] = r.inputExpr(s.tokenizer.args[i])
 	}
-	r.query.Each = &Each{Stream: from, Source: f.apply(at(s.each.at), args)}
+	r.query.Each = &Each{Stream: from, Source: f.apply(posAt(s.tokenizer.at), args)}
 	for i := range from.Fields {
 		if name := &row.Fields[i].Name; *name == t.KeyField || *name == t.ValueField { // the element's fields hide stream fields of the same name
 			*name = hiddenField
@@ -100,8 +100,8 @@ func (r *resolver) each(s *statement) {
 	row.Fields[len(from.Fields)].Name, row.Fields[len(from.Fields)+1].Name = t.KeyField, t.ValueField
 }
 
-// declaredWindows applies the window of a CREATE WINDOW stream to a query that reads the stream, unless the query names its own window.
-func (c *checker) declaredWindows(s *statement) {
+// inheritDeclaredWindows applies the window of a CREATE WINDOW stream to a query that reads the stream, unless the query names its own window.
+func (c *checker) inheritDeclaredWindows(s *statement) {
 	windowOf := func(n name) *windowCall {
 		if from := c.stream(n.text); from != nil {
 			return from.window

@@ -25,34 +25,34 @@ var precedence = []map[string]ast.Op{
 // comparisonLevel is the precedence of comparisons. NOT binds more weakly, and IS NULL equally.
 const comparisonLevel = 2
 
-func at(offset int) ast.Pos { return ast.Pos{Offset: offset} }
+func posAt(offset int) ast.Pos { return ast.Pos{Offset: offset} }
 
 func (p *parser) expr() ast.Expr {
 	if p.depth == 0 {
 		p.nodes = 0
 	}
-	return p.level(0)
+	return p.binaryExpr(0)
 }
 
 // maxExprNodes limits the operators, names and calls of an expression, after functions are expanded.
 const maxExprNodes = 2000
 
-const tooLong = "the expression has more than %d parts"
+const tooManyNodesFormat = "the expression has more than %d parts"
 
-// level reads an expression whose operators have at least precedence n.
-func (p *parser) level(n int) ast.Expr {
+// binaryExpr reads an expression whose operators have at least precedence n.
+func (p *parser) binaryExpr(n int) ast.Expr {
 	if n == len(precedence) {
 		return p.unary()
 	}
 	begin := p.current.at
 	if n == comparisonLevel && p.acceptKeyword("NOT") {
 		if !p.enter(begin) {
-			return null(begin)
+			return nullLiteral(begin)
 		}
 		defer p.leave()
-		return &ast.Unary{Pos: at(begin), Op: ast.OpNot, X: p.level(n)}
+		return &ast.Unary{Pos: posAt(begin), Op: ast.OpNot, X: p.binaryExpr(n)}
 	}
-	left := p.level(n + 1)
+	left := p.binaryExpr(n + 1)
 	for count := 0; p.err == nil; count++ {
 		if count == maxOperatorChain {
 			p.fail(p.current.at, fmt.Sprintf("more than %d operators in a row", maxOperatorChain), "divide the expression")
@@ -65,11 +65,11 @@ func (p *parser) level(n int) ast.Expr {
 		}
 		offset := p.current.at
 		op, ok := precedence[n][strings.ToUpper(p.current.text)]
-		if !ok || p.current.kind != sign && p.current.kind != word {
+		if !ok || p.current.kind != tokenSymbol && p.current.kind != tokenWord {
 			break
 		}
 		p.next()
-		left = &ast.Binary{Pos: at(offset), Op: op, L: left, R: p.level(n + 1)}
+		left = &ast.Binary{Pos: posAt(offset), Op: op, L: left, R: p.binaryExpr(n + 1)}
 	}
 	return left
 }
@@ -83,7 +83,7 @@ func (p *parser) comparison(left ast.Expr) (e ast.Expr) {
 			op = ast.OpNotEqual
 		}
 		p.expectKeyword("NULL")
-		return &ast.Binary{Pos: at(begin), Op: op, L: left, R: null(begin)}
+		return &ast.Binary{Pos: posAt(begin), Op: op, L: left, R: nullLiteral(begin)}
 	}
 	keyword := &p.current
 	negated := p.current.is("NOT")
@@ -98,17 +98,17 @@ func (p *parser) comparison(left ast.Expr) (e ast.Expr) {
 	}
 	switch {
 	case p.acceptKeyword("IN"):
-		e = &ast.Binary{Pos: at(begin), Op: ast.OpIn, L: left, R: p.list()}
+		e = &ast.Binary{Pos: posAt(begin), Op: ast.OpIn, L: left, R: p.list()}
 	case p.acceptKeyword("LIKE"):
-		e = &ast.Binary{Pos: at(begin), Op: ast.OpLike, L: left, R: p.level(comparisonLevel + 1)}
+		e = &ast.Binary{Pos: posAt(begin), Op: ast.OpLike, L: left, R: p.binaryExpr(comparisonLevel + 1)}
 	default:
 		p.next()
-		low := p.level(comparisonLevel + 1)
+		low := p.binaryExpr(comparisonLevel + 1)
 		p.expectKeyword("AND")
-		e = &ast.Call{Pos: at(begin), Name: "between", Args: []ast.Expr{left, low, p.level(comparisonLevel + 1)}}
+		e = &ast.Call{Pos: posAt(begin), Name: "between", Args: []ast.Expr{left, low, p.binaryExpr(comparisonLevel + 1)}}
 	}
 	if negated {
-		e = &ast.Unary{Pos: at(begin), Op: ast.OpNot, X: e}
+		e = &ast.Unary{Pos: posAt(begin), Op: ast.OpNot, X: e}
 	}
 	return e
 }
@@ -116,15 +116,15 @@ func (p *parser) comparison(left ast.Expr) (e ast.Expr) {
 // list reads what follows IN: values in brackets, or an expression that is a list.
 func (p *parser) list() ast.Expr {
 	begin := p.current.at
-	if !p.isSign("(") {
-		return p.level(comparisonLevel + 1)
+	if !p.isSymbol("(") {
+		return p.binaryExpr(comparisonLevel + 1)
 	}
 	p.next()
 	if !p.enter(begin) {
-		return null(begin)
+		return nullLiteral(begin)
 	}
 	defer p.leave()
-	all := &ast.Array{Pos: at(begin)}
+	all := &ast.Array{Pos: posAt(begin)}
 	for more := true; more && p.err == nil; more = p.accept(",") {
 		all.Items = append(all.Items, p.expr())
 	}
@@ -137,12 +137,12 @@ func (p *parser) caseExpr(begin int) ast.Expr {
 	var subject ast.Expr
 	if !p.current.is("WHEN") {
 		n := p.name("WHEN") // only a field is allowed, because each case repeats the expression
-		subject = &ast.Ref{Pos: at(n.at), Name: n.text}
+		subject = &ast.Ref{Pos: posAt(n.at), Name: n.text}
 		for p.err == nil && p.accept(".") {
-			subject = &ast.Attribute{Pos: at(n.at), Of: subject, Name: p.name("the name of a field").text}
+			subject = &ast.Attribute{Pos: posAt(n.at), Of: subject, Name: p.name("the name of a field").text}
 		}
 	}
-	out := &ast.Ternary{Pos: at(begin), Else: null(begin)}
+	out := &ast.Ternary{Pos: posAt(begin), Else: nullLiteral(begin)}
 	last := out
 	for count := 0; p.err == nil; count++ {
 		p.expectKeyword("WHEN")
@@ -156,7 +156,7 @@ func (p *parser) caseExpr(begin int) ast.Expr {
 		if count == maxOperatorChain {
 			p.fail(p.current.at, fmt.Sprintf("more than %d cases", maxOperatorChain), "divide the expression")
 		}
-		next := &ast.Ternary{Pos: at(p.current.at), Else: null(begin)}
+		next := &ast.Ternary{Pos: posAt(p.current.at), Else: nullLiteral(begin)}
 		last.Else, last = next, next
 	}
 	if p.acceptKeyword("ELSE") {
@@ -169,7 +169,7 @@ func (p *parser) caseExpr(begin int) ast.Expr {
 // maxOperatorChain limits a chain of operators, because the tree is as deep as the chain is long.
 const maxOperatorChain = 500
 
-func null(offset int) ast.Expr { return &ast.Literal{Pos: at(offset), Value: value.Null()} }
+func nullLiteral(offset int) ast.Expr { return &ast.Literal{Pos: posAt(offset), Value: value.Null()} }
 
 // enter starts one more level of nesting, and fails when there are too many. leave ends it.
 func (p *parser) enter(offset int) bool {
@@ -183,38 +183,38 @@ func (p *parser) leave() { p.depth-- }
 
 func (p *parser) unary() ast.Expr {
 	begin := p.current.at
-	if p.isSign("-") || p.isSign("+") {
+	if p.isSymbol("-") || p.isSymbol("+") {
 		op := ast.OpMinus
-		if p.isSign("+") {
+		if p.isSymbol("+") {
 			op = ast.OpPlus
 		}
 		p.next()
 		if !p.enter(begin) {
-			return null(begin)
+			return nullLiteral(begin)
 		}
 		defer p.leave()
-		return &ast.Unary{Pos: at(begin), Op: op, X: p.unary()}
+		return &ast.Unary{Pos: posAt(begin), Op: op, X: p.unary()}
 	}
 	e := p.primary()
 	for p.err == nil {
 		switch {
 		case p.accept("."):
-			e = &ast.Attribute{Pos: at(begin), Of: e, Name: p.name("the name of a field").text}
+			e = &ast.Attribute{Pos: posAt(begin), Of: e, Name: p.name("the name of a field").text}
 		case p.accept("["):
-			e = &ast.Index{Pos: at(begin), Of: e, Index: p.position()}
+			e = &ast.Index{Pos: posAt(begin), Of: e, Index: p.subscript()}
 			p.expect("]")
 		default:
 			return e
 		}
 		if p.nodes++; p.nodes > maxExprNodes {
-			p.fail(begin, fmt.Sprintf(tooLong, maxExprNodes), "divide it into several queries")
+			p.fail(begin, fmt.Sprintf(tooManyNodesFormat, maxExprNodes), "divide it into several queries")
 		}
 	}
 	return e
 }
 
-// position reads the subscript of a list: an expression, last, or last - 1.
-func (p *parser) position() ast.Expr {
+// subscript reads the subscript of a list: an expression, last, or last - 1.
+func (p *parser) subscript() ast.Expr {
 	begin := p.current.at
 	if p.current.is("LAST") && (p.tokens[0].text == "]" || p.tokens[0].text == "-") {
 		p.next()
@@ -222,10 +222,10 @@ func (p *parser) position() ast.Expr {
 		if p.accept("-") {
 			fromEnd = p.rowCount()
 		}
-		return &ast.Literal{Pos: at(begin), Value: value.Int(-1 - int64(fromEnd))}
+		return &ast.Literal{Pos: posAt(begin), Value: value.Int(-1 - int64(fromEnd))}
 	}
 	if !p.enter(begin) {
-		return null(begin)
+		return nullLiteral(begin)
 	}
 	defer p.leave()
 	return p.expr()
@@ -234,98 +234,98 @@ func (p *parser) position() ast.Expr {
 func (p *parser) primary() ast.Expr {
 	t := p.current
 	if !p.enter(t.at) {
-		return null(t.at)
+		return nullLiteral(t.at)
 	}
 	defer p.leave()
 	if p.nodes++; p.nodes > maxExprNodes {
-		p.fail(t.at, fmt.Sprintf(tooLong, maxExprNodes), "divide it into several queries")
+		p.fail(t.at, fmt.Sprintf(tooManyNodesFormat, maxExprNodes), "divide it into several queries")
 	}
 	switch {
-	case t.kind == number:
+	case t.kind == tokenNumber:
 		p.next()
-		return p.numeral(&t)
-	case t.kind == text:
+		return p.numberLiteral(&t)
+	case t.kind == tokenString:
 		p.next()
-		return &ast.Literal{Pos: at(t.at), Value: value.String(t.text)}
+		return &ast.Literal{Pos: posAt(t.at), Value: value.String(t.text)}
 	case p.accept("("):
 		e := p.expr()
 		p.expect(")")
 		return e
 	case p.acceptKeyword("TRUE"), p.acceptKeyword("FALSE"):
-		return &ast.Literal{Pos: at(t.at), Value: value.Bool(t.is("TRUE"))}
+		return &ast.Literal{Pos: posAt(t.at), Value: value.Bool(t.is("TRUE"))}
 	case p.acceptKeyword("NULL"):
-		return null(t.at)
+		return nullLiteral(t.at)
 	}
-	if p.current.is("CASE") && (p.tokens[0].is("WHEN") || len(p.tokens) > 1 && p.tokens[0].kind == word && (p.tokens[1].is("WHEN") || p.tokens[1].text == ".")) {
+	if p.current.is("CASE") && (p.tokens[0].is("WHEN") || len(p.tokens) > 1 && p.tokens[0].kind == tokenWord && (p.tokens[1].is("WHEN") || p.tokens[1].text == ".")) {
 		p.next()
 		return p.caseExpr(t.at)
 	}
 	n := p.name("an expression")
 	if p.accept(":") {
-		if n.text += ":" + p.current.text; p.current.kind != word || p.tokens[0].text != "(" {
+		if n.text += ":" + p.current.text; p.current.kind != tokenWord || p.tokens[0].text != "(" {
 			p.unexpected("the name of a function and (")
 		}
 		p.next()
 	}
 	if !p.accept("(") {
-		return &ast.Ref{Pos: at(n.at), Name: n.text}
+		return &ast.Ref{Pos: posAt(n.at), Name: n.text}
 	}
-	call := &ast.Call{Pos: at(n.at), Name: n.text}
-	if p.isSign("*") && p.tokens[0].text == ")" { // count(*)
+	call := &ast.Call{Pos: posAt(n.at), Name: n.text}
+	if p.isSymbol("*") && p.tokens[0].text == ")" { // count(*)
 		p.next()
 	}
 	for p.err == nil && !p.accept(")") {
-		if call.Args = append(call.Args, p.expr()); !p.isSign(")") {
+		if call.Args = append(call.Args, p.expr()); !p.isSymbol(")") {
 			p.expect(",")
 		}
 	}
 	return call
 }
 
-func (p *parser) numeral(t *token) ast.Expr {
+func (p *parser) numberLiteral(t *token) ast.Expr {
 	v, err := value.Parse([]byte(strings.TrimLeft(t.text[:len(t.text)-1], "0")+t.text[len(t.text)-1:]), value.DefaultLimits)
 	if err != nil { // for example 0.5, which needs its leading zero
 		f, parseErr := strconv.ParseFloat(t.text, 64)
 		if parseErr != nil || math.IsInf(f, 0) {
-			p.fail(t.at, "the number "+shortened(t.text)+" is too large", "write a smaller one")
-			return null(t.at)
+			p.fail(t.at, "the number "+abbreviate(t.text)+" is too large", "write a smaller one")
+			return nullLiteral(t.at)
 		}
 		v = value.Float(f)
 	}
-	literal := &ast.Literal{Pos: at(t.at), Value: v}
+	literal := &ast.Literal{Pos: posAt(t.at), Value: v}
 	if strings.ContainsAny(p.src[t.at:t.end], ".eEfFdD") {
 		p.fractions[literal] = true
 	}
 	return literal
 }
 
-// units maps the names of time units to their length in milliseconds.
-var units = map[string]int64{"ms": 1, "millisec": 1, "millisecond": 1, "milliseconds": 1, "sec": 1000, "second": 1000, "seconds": 1000,
+// unitMillis maps the names of time units to their length in milliseconds.
+var unitMillis = map[string]int64{"ms": 1, "millisec": 1, "millisecond": 1, "milliseconds": 1, "sec": 1000, "second": 1000, "seconds": 1000,
 	"min": 60_000, "minute": 60_000, "minutes": 60_000, "hour": 3_600_000, "hours": 3_600_000, "day": 86_400_000, "days": 86_400_000,
 	"week": 7 * 86_400_000, "weeks": 7 * 86_400_000, "month": 30 * 86_400_000, "months": 30 * 86_400_000, "year": 365 * 86_400_000, "years": 365 * 86_400_000}
 
-// maxDuration is the longest time that a program can name: 10 years.
+// maxDuration is the longest duration that a program can specify: 10 years, in milliseconds.
 const maxDuration = 3650 * 86_400_000
 
-// monthsIn maps the units of the calendar to their number of months.
-var monthsIn = map[string]int64{"month": 1, "months": 1, "year": 12, "years": 12}
+// monthsPerUnit maps the units of the calendar to their number of months.
+var monthsPerUnit = map[string]int64{"month": 1, "months": 1, "year": 12, "years": 12}
 
 // duration reads a time such as 1 min 30 sec, in milliseconds. months is its length by the calendar, or 0 if it has a unit below a month.
 func (p *parser) duration() (ms, months int64) {
 	begin, calendar := p.current.at, true
-	for p.current.kind == number && units[strings.ToLower(p.tokens[0].text)] > 0 {
+	for p.current.kind == tokenNumber && unitMillis[strings.ToLower(p.tokens[0].text)] > 0 {
 		n, err := strconv.ParseInt(p.current.text, 10, 64)
 		p.next()
 		name := strings.ToLower(p.current.text)
-		unit := units[name]
+		unit := unitMillis[name]
 		p.next()
 		if err != nil || n > maxDuration/unit || ms+n*unit > maxDuration {
 			p.fail(begin, "the time is not a whole number of units, or longer than 10 years", "write a time such as 90 sec or 1 min 30 sec")
 			return 0, 0
 		}
 		ms += n * unit
-		months += n * monthsIn[name]
-		calendar = calendar && monthsIn[name] > 0
+		months += n * monthsPerUnit[name]
+		calendar = calendar && monthsPerUnit[name] > 0
 	}
 	if !calendar {
 		return ms, 0

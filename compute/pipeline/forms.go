@@ -65,7 +65,7 @@ func knownAnnotations() string {
 // Clause is a part of the language besides windows and functions, with an example that a test runs.
 type Clause struct {
 	Name, Form, Doc string
-	// Example is a program that omits the declarations in Streams.
+	// Example is a program that omits the declarations in ExamplePrelude.
 	Example string
 	// Events is the example's input: milliseconds, a stream and its row. Rows is its output: a stream and its row.
 	Events, Rows []string
@@ -74,8 +74,8 @@ type Clause struct {
 // Clauses lists the parts of queries.
 func Clauses() []Clause { return slices.Clone(clauses) }
 
-// Streams are declared before each example of a Clause.
-const Streams = `@App:language('2')
+// ExamplePrelude declares the streams and the table that the example of each Clause may use.
+const ExamplePrelude = `@App:language('2')
 CREATE STREAM readings (machine STRING, temperature DOUBLE);
 CREATE STREAM doors (machine STRING, open BOOL);
 CREATE TABLE machines (_key STRING, most DOUBLE, readings LONG);

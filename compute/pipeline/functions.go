@@ -28,11 +28,13 @@ type Function struct {
 // Functions lists all functions by family.
 func Functions() []Function {
 	all := slices.Concat(functions, addedFunctions)
-	slices.SortStableFunc(all, func(a, b Function) int { return strings.Compare(strings.ToLower(a.call()), strings.ToLower(b.call())) })
+	slices.SortStableFunc(all, func(a, b Function) int {
+		return strings.Compare(strings.ToLower(a.qualifiedName()), strings.ToLower(b.qualifiedName()))
+	})
 	return all
 }
 
-func (f *Function) call() string {
+func (f *Function) qualifiedName() string {
 	if f.Family == "" {
 		return f.Name
 	}
@@ -40,7 +42,7 @@ func (f *Function) call() string {
 }
 
 // Signature is the call with its parameters.
-func (f *Function) Signature() string { return f.call() + "(" + f.Params + ")" }
+func (f *Function) Signature() string { return f.qualifiedName() + "(" + f.Params + ")" }
 
 func (f *Function) params() []string {
 	if f.Params == "" {
@@ -76,14 +78,14 @@ func (f *Function) apply(pos ast.Pos, args []ast.Expr) ast.Expr {
 			}
 			bindings["even"], bindings["odd"] = alternating[0], alternating[1]
 		case i < len(args) && name == "path":
-			bindings[name] = path(pos, args[i])
+			bindings[name] = pathExpr(pos, args[i])
 		case i < len(args):
 			bindings[name] = args[i]
 		default:
 			bindings[name] = &ast.Literal{Pos: pos, Value: value.Null()}
 		}
 	}
-	if letter(f.Definition[0]) && !strings.Contains(f.Definition, "(") {
+	if isLetter(f.Definition[0]) && !strings.Contains(f.Definition, "(") {
 		return &ast.Call{Pos: pos, Name: f.Definition, Args: args}
 	}
 	return expand(f.Definition, pos, bindings)
@@ -103,9 +105,9 @@ func expand(text string, pos ast.Pos, bindings map[string]ast.Expr) ast.Expr {
 	})
 }
 
-// path converts a path such as $.a[0].b to an array of names and indexes. A path without indexes stays an expression, because the stored
+// pathExpr converts a path such as $.a[0].b to an array of names and indexes. A path without indexes stays an expression, because the stored
 // state of a window is identified by the text of its keys and aggregates (flow.Plan), which must not change.
-func path(pos ast.Pos, e ast.Expr) ast.Expr {
+func pathExpr(pos ast.Pos, e ast.Expr) ast.Expr {
 	if l, ok := e.(*ast.Literal); ok && l.Value.Kind() == value.KindString && (l.Value.Str() == "$" || strings.Contains(l.Value.Str(), "[")) {
 		text := strings.ReplaceAll(strings.TrimPrefix(l.Value.Str(), "$"), "[", ".[")
 		var parts []value.Value
@@ -124,17 +126,17 @@ func path(pos ast.Pos, e ast.Expr) ast.Expr {
 	return expand(computedPath, pos, map[string]ast.Expr{"path": e})
 }
 
-// find looks up a function that all releases have.
-func find(name string, args int) *Function { return findIn(functions, name, args) }
+// findFunction looks up a function that all releases have.
+func findFunction(name string, args int) *Function { return findFunctionIn(functions, name, args) }
 
-// findIn looks a function up by name, ignoring case. The number of arguments selects among overloads.
-func findIn(table []Function, name string, args int) (found *Function) {
+// findFunctionIn looks a function up by name, ignoring case. The number of arguments selects among overloads.
+func findFunctionIn(table []Function, name string, args int) (found *Function) {
 	for i := range table {
 		f := &table[i]
-		if !strings.EqualFold(f.call(), name) || f.Family == conversionFamily && !strings.HasSuffix(name, f.Name) {
+		if !strings.EqualFold(f.qualifiedName(), name) || f.Family == conversionFamily && !strings.HasSuffix(name, f.Name) {
 			continue
 		}
-		if f.takes(args) {
+		if f.acceptsArgCount(args) {
 			return f
 		}
 		found = cmp.Or(found, f)
@@ -142,8 +144,8 @@ func findIn(table []Function, name string, args int) (found *Function) {
 	return found
 }
 
-// takes reports whether the function exists and accepts a number of arguments.
-func (f *Function) takes(args int) bool {
+// acceptsArgCount reports whether the function exists and accepts a number of arguments.
+func (f *Function) acceptsArgCount(args int) bool {
 	if f == nil {
 		return false
 	}
@@ -151,38 +153,38 @@ func (f *Function) takes(args int) bool {
 	return args >= minArgs && (maxArgs < 0 || args <= maxArgs)
 }
 
-// function returns the function of a call in the program's language. If there is none, it records an error and returns nil.
-func (c *checker) function(e *ast.Call) *Function {
+// lookupFunction returns the function of a call in the program's language. If there is none, it records an error and returns nil.
+func (c *checker) lookupFunction(e *ast.Call) *Function {
 	n := len(e.Args)
-	if f := findIn(language2Functions, e.Name, n); c.Language == 2 && f.takes(n) {
-		c.differs(f.call() + "() can have other results")
+	if f := findFunctionIn(language2Functions, e.Name, n); c.Language == 2 && f.acceptsArgCount(n) {
+		c.recordDifference(f.qualifiedName() + "() can have other results")
 		return f
 	}
-	original := find(e.Name, n)
-	if original.takes(n) {
+	original := findFunction(e.Name, n)
+	if original.acceptsArgCount(n) {
 		return original
 	}
-	added := cmp.Or(findIn(addedFunctions, e.Name, n), findIn(aggregationFunctions, e.Name, n))
-	if added.takes(n) {
+	added := cmp.Or(findFunctionIn(addedFunctions, e.Name, n), findFunctionIn(aggregationFunctions, e.Name, n))
+	if added.acceptsArgCount(n) {
 		c.extended = true
 		return added
 	}
 	if f := cmp.Or(original, added); f != nil {
-		c.fail(e.Pos.Offset, f.call()+"() has the wrong number of arguments", "write "+f.Signature())
+		c.fail(e.Pos.Offset, f.qualifiedName()+"() has the wrong number of arguments", "write "+f.Signature())
 	} else {
-		c.fail(e.Pos.Offset, "unknown function "+shortened(e.Name)+"()", cmp.Or(refusedFunction(e.Name), suggestion(e.Name)))
+		c.fail(e.Pos.Offset, "unknown function "+abbreviate(e.Name)+"()", cmp.Or(refusedFunctionHint(e.Name), suggestFunction(e.Name)))
 	}
 	return nil
 }
 
-// suggestion names the functions that the author may have meant.
-func suggestion(name string) string {
+// suggestFunction names the functions that the author may have meant.
+func suggestFunction(name string) string {
 	if other := foreignFunctions[strings.ToLower(name)]; other != "" {
 		return "write " + other + "()"
 	}
 	family, _, hasFamily := strings.Cut(name, ":")
 	calls, inFamily := map[string][]string{}, []string(nil) // calls is keyed by the name without its family
-	for _, call := range allCalls() {
+	for _, call := range allFunctionNames() {
 		short := shortName(call)
 		calls[short] = append(calls[short], call+"()")
 		if hasFamily && len(call) > len(family) && strings.EqualFold(call[:len(family)+1], family+":") {
@@ -206,14 +208,14 @@ func shortName(call string) string {
 	return strings.ToLower(call[strings.LastIndexByte(call, ':')+1:])
 }
 
-// allCalls names the functions and aggregates as programs call them.
-func allCalls() (out []string) {
+// allFunctionNames names the functions and aggregates as programs call them.
+func allFunctionNames() (out []string) {
 	for _, f := range Functions() {
-		out = append(out, f.call())
+		out = append(out, f.qualifiedName())
 	}
 	out = slices.Compact(out)
 	for _, t := range Aggregates() {
-		call, _, _ := strings.Cut(t.form, "(")
+		call, _, _ := strings.Cut(t.signature, "(")
 		out = append(out, call)
 	}
 	return out
@@ -222,7 +224,7 @@ func allCalls() (out []string) {
 // Aggregate is an aggregate function over the rows of a window. Error messages call it a total.
 type Aggregate struct {
 	Name, Doc string
-	form      string
+	signature string
 	args      int
 	// kind is the AggregateCall.Kind that it uses, if that differs from its name. expression is a C8QL expression that computes
 	// the result from @total and from the second argument, @other.
@@ -244,23 +246,23 @@ func Aggregates() []Aggregate {
 }
 
 // Signature is the call with its parameters.
-func (a *Aggregate) Signature() string { return a.form }
+func (a *Aggregate) Signature() string { return a.signature }
 
 var aggregateTable = map[string]Aggregate{
-	"count":           {form: "count([value])", Doc: "How many rows there are. With a value: how many have one that is not null.", Example: `count()`, Result: `4`},
-	"sum":             {form: "sum(number)", args: 1, Doc: "The sum. Whole numbers are added exactly.", Example: `sum(v)`, Result: `8`},
-	"avg":             {form: "avg(number)", args: 1, Doc: "The mean.", Example: `avg(v)`, Result: `2`},
-	"min":             {form: "min(value)", args: 1, Doc: "The least value.", Example: `min(v)`, Result: `1`},
-	"max":             {form: "max(value)", args: 1, Doc: "The greatest value.", Example: `max(v)`, Result: `3`},
-	"stddev":          {form: "stdDev(number)", args: 1, Doc: "The standard deviation of all rows.", Example: `stdDev(v) > 0.7`, Result: `true`},
-	"distinctcount":   {form: "distinctCount(value)", args: 1, Doc: "How many different values there are.", Example: `distinctCount(v)`, Result: `3`},
-	"first":           {form: "first(value)", args: 1, Doc: "The value of the row that came first.", Example: `first(v)`, Result: `3`},
-	"last":            {form: "last(value)", args: 1, Doc: "The value of the row that came last. Selecting a field that is not in GROUP BY gives the same.", Example: `last(v)`, Result: `2`},
-	"list:collect":    {form: "list:collect(value, [distinct])", args: 1, kind: "collect", Doc: "A list of the values, in the order in which the rows came. With true, each value comes once.", Example: `list:collect(v)`, Result: `[3,1,2,2]`},
-	"json:group":      {form: "json:group(value)", args: 1, kind: "collect", Doc: "The same as list:collect.", Example: `json:group(v)`, Result: `[3,1,2,2]`},
-	"str:groupconcat": {form: "str:groupConcat(value, [separator])", args: 2, defaultArgument: ",", kind: "collect", expression: "CONCAT_SEPARATOR(@other, @total)", Doc: "The values as one text, with a separator between them.", Example: `str:groupConcat(v, '-')`, Result: `"3-1-2-2"`},
-	"math:percentile": {form: "math:percentile(number, percent)", args: 2, kind: "collect", expression: "PERCENTILE(@total, @other)", Doc: "The percentile. The window keeps all values.", Example: `math:percentile(v, 50)`, Result: `2`},
-	"unionset":        {form: "unionSet(list)", args: 1, kind: "union", Doc: "The distinct elements of all lists.", Example: `unionSet(createSet(v, 9))`, Result: `[1,2,3,9]`},
+	"count":           {signature: "count([value])", Doc: "How many rows there are. With a value: how many have one that is not null.", Example: `count()`, Result: `4`},
+	"sum":             {signature: "sum(number)", args: 1, Doc: "The sum. Whole numbers are added exactly.", Example: `sum(v)`, Result: `8`},
+	"avg":             {signature: "avg(number)", args: 1, Doc: "The mean.", Example: `avg(v)`, Result: `2`},
+	"min":             {signature: "min(value)", args: 1, Doc: "The least value.", Example: `min(v)`, Result: `1`},
+	"max":             {signature: "max(value)", args: 1, Doc: "The greatest value.", Example: `max(v)`, Result: `3`},
+	"stddev":          {signature: "stdDev(number)", args: 1, Doc: "The standard deviation of all rows.", Example: `stdDev(v) > 0.7`, Result: `true`},
+	"distinctcount":   {signature: "distinctCount(value)", args: 1, Doc: "How many different values there are.", Example: `distinctCount(v)`, Result: `3`},
+	"first":           {signature: "first(value)", args: 1, Doc: "The value of the row that came first.", Example: `first(v)`, Result: `3`},
+	"last":            {signature: "last(value)", args: 1, Doc: "The value of the row that came last. Selecting a field that is not in GROUP BY gives the same.", Example: `last(v)`, Result: `2`},
+	"list:collect":    {signature: "list:collect(value, [distinct])", args: 1, kind: "collect", Doc: "A list of the values, in the order in which the rows came. With true, each value comes once.", Example: `list:collect(v)`, Result: `[3,1,2,2]`},
+	"json:group":      {signature: "json:group(value)", args: 1, kind: "collect", Doc: "The same as list:collect.", Example: `json:group(v)`, Result: `[3,1,2,2]`},
+	"str:groupconcat": {signature: "str:groupConcat(value, [separator])", args: 2, defaultArgument: ",", kind: "collect", expression: "CONCAT_SEPARATOR(@other, @total)", Doc: "The values as one text, with a separator between them.", Example: `str:groupConcat(v, '-')`, Result: `"3-1-2-2"`},
+	"math:percentile": {signature: "math:percentile(number, percent)", args: 2, kind: "collect", expression: "PERCENTILE(@total, @other)", Doc: "The percentile. The window keeps all values.", Example: `math:percentile(v, 50)`, Result: `2`},
+	"unionset":        {signature: "unionSet(list)", args: 1, kind: "union", Doc: "The distinct elements of all lists.", Example: `unionSet(createSet(v, 9))`, Result: `[1,2,3,9]`},
 }
 
 // result returns the expression that computes the aggregate's result from its accumulated value, total. The further arguments are resolved

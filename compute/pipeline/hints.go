@@ -7,20 +7,20 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
-// Errors suggest what the author may have meant, for words of SQL and of other systems, and for misspellings.
+// The tables in this file supply the hints of errors: what to write in place of a misspelling, or of syntax from SQL or another system.
 
 const (
-	makeIndex = "make the index beside the program, with selvedge index create"
-	makeTable = "write CREATE TABLE name (...) and a query INSERT INTO name"
+	createIndexHint = "make the index beside the program, with selvedge index create"
+	createTableHint = "write CREATE TABLE name (...) and a query INSERT INTO name"
 )
 
-// foreign maps CREATE statements of other systems to their equivalents here.
-var foreign = map[string]string{
-	"INDEX":        makeIndex,
-	"UNIQUE":       makeIndex,
-	"SECONDARY":    makeIndex,
-	"VIEW":         makeTable,
-	"MATERIALIZED": makeTable,
+// foreignDeclarations maps CREATE statements of other systems to their equivalents here.
+var foreignDeclarations = map[string]string{
+	"INDEX":        createIndexHint,
+	"UNIQUE":       createIndexHint,
+	"SECONDARY":    createIndexHint,
+	"VIEW":         createTableHint,
+	"MATERIALIZED": createTableHint,
 	"OR":           "leave OR REPLACE out: a program that is deployed again replaces the one before",
 	"QUERY":        "save the query with selvedge worker save, and write CREATE SINK name WITH (type = 'query-worker', query.worker.name = '...') (...)",
 }
@@ -42,7 +42,7 @@ var foreignWords = map[string]string{
 	"WITHIN":   "WITHIN belongs to patterns: streams that are joined have WINDOW SLIDING_TIME(5 sec)",
 }
 
-// foreignTypes are types of SQL.
+// foreignTypes maps SQL types to the nearest type of this language.
 var foreignTypes = map[string]Type{
 	"TEXT": String, "VARCHAR": String, "CHAR": String, "UUID": String, "INTEGER": Int, "SMALLINT": Int, "BIGINT": Long, "TIMESTAMP": Long, "DATETIME": Long,
 	"DATE": String, "NUMBER": Double, "NUMERIC": Double, "DECIMAL": Double, "REAL": Double, "BOOLEAN": Bool, "JSON": Object, "JSONB": Object, "ARRAY": Object, "MAP": Object, "STRUCT": Object,
@@ -56,24 +56,24 @@ var foreignFunctions = map[string]string{
 	"strpos": "str:contains", "substring": "str:substr", "to_char": "convert", "to_number": "convert",
 }
 
-// foreignSigns maps operators of other languages, and typographic quotes, to hints.
-var foreignSigns = map[rune]string{
+// foreignSymbols maps operators of other languages, and typographic quotes, to hints.
+var foreignSymbols = map[rune]string{
 	'|': "write OR between conditions, and str:concat(a, b) to join texts", '&': "write AND", '!': "write NOT", '{': "write map:create('name', value) for an object",
-	'\u2018': plainQuotes, '\u2019': plainQuotes, '\u201c': plainQuotes, '\u201d': plainQuotes,
+	'\u2018': straightQuotesHint, '\u2019': straightQuotesHint, '\u201c': straightQuotesHint, '\u201d': straightQuotesHint,
 }
 
-const plainQuotes = "write ' or \" around texts"
+const straightQuotesHint = "write ' or \" around texts"
 
-// guess suggests what the author may have meant by a token where certain words are expected.
-func guess(previous, current *token, want string) string {
+// unexpectedTokenHint suggests what the author may have meant by the current token. want describes what the parser expected.
+func unexpectedTokenHint(previous, current *token, want string) string {
 	for _, t := range []*token{current, previous} {
-		if t.kind == word && (t == current || t.is("DISTINCT")) {
+		if t.kind == tokenWord && (t == current || t.is("DISTINCT")) {
 			if hint := foreignWords[strings.ToUpper(t.text)]; hint != "" {
 				return hint
 			}
 		}
 	}
-	if current.kind == word {
+	if current.kind == tokenWord {
 		words := strings.FieldsFunc(want, func(r rune) bool { return r != '_' && (r < 'A' || r > 'Z') })
 		words = slices.DeleteFunc(words, func(s string) bool { return len(s) < 2 })
 		if near := parse.Nearest(strings.ToUpper(current.text), words); near != "" {
@@ -101,8 +101,8 @@ func fieldNames(fields []Field) (out []string) {
 	return out
 }
 
-// Warnings lists what the checker found, and the streams and collections that a program would create although its author may have meant existing ones: its inputs,
-// and outputs whose names resemble existing ones. The argument lists the streams and collections of the fabric.
+// Warnings returns the checker's warnings, plus one for each stream or collection that the program may be creating by mistake:
+// a new input, or a new output whose name resembles an existing one. existing lists the streams and collections of the fabric.
 func (p *Program) Warnings(existing []string) (out []string) {
 	out = slices.Concat(p.warnings, p.languageWarnings())
 	for _, s := range p.Streams {

@@ -21,7 +21,7 @@ func (t Type) widened() Type {
 	return t
 }
 
-// commonType is the type of a value that has one of two types.
+// commonType returns the type that can hold values of both a and b, or "" if there is none.
 func commonType(a, b Type) Type {
 	switch {
 	case a == b:
@@ -63,7 +63,7 @@ func (r *resolver) nodeType(e ast.Expr) Type {
 		return r.typeOf(e.Then, e.Else)
 	case *ast.Unary:
 		if e.Op != ast.OpNot {
-			return numeric(r.typeOf(e.X))
+			return arithmeticType(r.typeOf(e.X))
 		}
 		return Bool
 	case *ast.Binary:
@@ -71,7 +71,7 @@ func (r *resolver) nodeType(e ast.Expr) Type {
 		case ast.OpDivide:
 			return Double
 		case ast.OpAdd, ast.OpSubtract, ast.OpMultiply, ast.OpModulo:
-			return numeric(r.typeOf(e.L, e.R))
+			return arithmeticType(r.typeOf(e.L, e.R))
 		}
 		return Bool
 	case *ast.Call:
@@ -87,8 +87,8 @@ func (r *resolver) nodeType(e ast.Expr) Type {
 
 var literalTypes = map[value.Kind]Type{value.KindNumber: Long, value.KindString: String, value.KindBool: Bool}
 
-// numeric is the type of arithmetic with operands of a type.
-func numeric(t Type) Type {
+// arithmeticType returns the result type of arithmetic on operands of type t.
+func arithmeticType(t Type) Type {
 	if t == Long || t == Double {
 		return t
 	}
@@ -116,7 +116,7 @@ func (r *resolver) variableType(v *ast.Variable) Type {
 	case "avg", "stddev":
 		return Double
 	case "sum":
-		return numeric(r.typeOf(a.Arg))
+		return arithmeticType(r.typeOf(a.Arg))
 	case "min", "max", "first", "last", OwnValue:
 		return r.typeOf(a.Arg)
 	}
@@ -125,7 +125,7 @@ func (r *resolver) variableType(v *ast.Variable) Type {
 
 // resultType is the type of a call.
 func (r *resolver) resultType(f *Function, args []ast.Expr) Type {
-	switch f.call() {
+	switch f.qualifiedName() {
 	case "convert", "cast":
 		name, _ := stringLiteral(args[1])
 		return Type(strings.ToUpper(name)).widened()
@@ -148,19 +148,19 @@ func (r *resolver) cast(e ast.Expr, into *Stream, field int) ast.Expr {
 	if r.Language == 1 || r.err != nil || isNull(e) {
 		return e
 	}
-	has, wanted := r.typeOf(e), into.Fields[field].Type.widened()
+	actual, declared := r.typeOf(e), into.Fields[field].Type.widened()
 	if into.inferred { // all queries that write the stream come before those that read it
 		if into.written {
-			has = commonType(has, wanted)
+			actual = commonType(actual, declared)
 		}
-		into.Fields[field].Type = has
+		into.Fields[field].Type = actual
 		return e
 	}
-	if wanted == "" || wanted == Object || commonType(has, wanted) == wanted {
+	if declared == "" || declared == Object || commonType(actual, declared) == declared {
 		return e
 	}
-	if has != "" {
-		r.differs(castsColumns)
+	if actual != "" {
+		r.recordDifference(castsColumns)
 	}
-	return callOf(e.At(), castPrefix+string(wanted), e)
+	return callOf(e.At(), castPrefix+string(declared), e)
 }

@@ -9,11 +9,11 @@ import (
 // keyField is the field that holds the key of a document.
 const keyField = "_key"
 
-// join builds the input of a query that has a join, or that only gives its stream an alias.
-func (r *resolver) join(s *statement) {
+// resolveJoin builds the input of a query that has a join, or that only gives its stream an alias.
+func (r *resolver) resolveJoin(s *statement) {
 	if s.join != nil {
 		if from := r.stream(s.from.text); from != nil && from.Table {
-			s.swap()
+			s.swapJoinSides()
 		}
 		if other := r.stream(s.join.other.text); other != nil && !other.Table {
 			r.joinStreams(s)
@@ -35,17 +35,17 @@ func (r *resolver) join(s *statement) {
 	if s.join != nil {
 		r.addTableFields(s, j, row)
 	}
-	if row.number(); r.err != nil {
+	if row.initRowVariables(); r.err != nil {
 		return
 	}
 	r.query.From, r.query.Join, j.eventTime = row, j, row.EventTime
 	if s.join == nil {
 		return
 	}
-	j.On = condition(r.plain(s.join.on))
+	j.On = condition(r.inputExpr(s.join.on))
 	if s.join.filter != nil {
 		r.stage = s.join.alias.text
-		j.On = conjoin(j.On, condition(r.plain(s.join.filter)))
+		j.On = conjoin(j.On, condition(r.inputExpr(s.join.filter)))
 		r.stage = ""
 	}
 	if r.err != nil {
@@ -62,8 +62,8 @@ func (r *resolver) join(s *statement) {
 	}
 }
 
-// swap puts the stream of a join before the table.
-func (s *statement) swap() {
+// swapJoinSides exchanges the two sides of a join. Callers use it to put the stream before the table.
+func (s *statement) swapJoinSides() {
 	j := s.join
 	if s.alias.text == "" {
 		s.alias = s.from
@@ -91,7 +91,7 @@ func (r *resolver) addTableFields(s *statement, j *Join, row *Stream) {
 	for _, f := range j.Table.Fields {
 		row.Fields = append(row.Fields, Field{f.Name, f.Type, alias})
 	}
-	if j.Table.field(keyField) < 0 {
+	if j.Table.fieldIndex(keyField) < 0 {
 		row.Fields = append(row.Fields, Field{keyField, String, alias})
 	}
 }
@@ -111,16 +111,16 @@ func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr
 	}
 	for _, side := range [][2]ast.Expr{{b.L, b.R}, {b.R, b.L}} {
 		ref, isRef := side[0].(*ast.Ref)
-		if b.Op == ast.OpEqual && isRef && (name == "" || ref.Name == name) && ref.Var.ID >= len(j.Stream.Fields) && ref.Var != j.eventTime && j.overStream(side[1]) {
+		if b.Op == ast.OpEqual && isRef && (name == "" || ref.Name == name) && ref.Var.ID >= len(j.Stream.Fields) && ref.Var != j.eventTime && j.readsOnlyStream(side[1]) {
 			return ref.Name, side[1]
 		}
 	}
 	return "", nil
 }
 
-// overStream reports whether an expression refers only to fields of the stream. The event time does not count as a field:
+// readsOnlyStream reports whether an expression refers only to fields of the stream. The event time does not count as a field:
 // counting it would change the lookups and the default placement of programs that are already deployed.
-func (j *Join) overStream(e ast.Expr) bool {
+func (j *Join) readsOnlyStream(e ast.Expr) bool {
 	onlyStream := true
 	ast.Walk(e, func(e ast.Expr) bool {
 		if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var.ID >= len(j.Stream.Fields) {

@@ -9,8 +9,8 @@ import (
 
 // Kafka holds the options of a source or sink of the type kafka.
 type Kafka struct {
-	Servers []string // host:port of the brokers to ask first
-	Hosts   []string // other brokers that those may name; *.example.org:9092 stands for all below that name
+	Servers []string // host:port of the bootstrap brokers
+	Hosts   []string // further brokers that the cluster may advertise; *.example.org:9092 matches all subdomains
 
 	TLS, SASL       bool
 	Mechanism, User string
@@ -48,14 +48,14 @@ var kafkaTuning = []string{
 }
 
 var (
-	brokerForm   = regexp.MustCompile(`^(?:(?:\*\.)?[a-z0-9_][a-z0-9_.-]*|\[[0-9a-f:.]+\]):[1-9]\d{0,4}$`)
-	topicForm    = regexp.MustCompile(`^[\w.-]{1,249}$`)
-	templateForm = regexp.MustCompile(`\{\{(.*?)\}\}`)
+	brokerRegexp      = regexp.MustCompile(`^(?:(?:\*\.)?[a-z0-9_][a-z0-9_.-]*|\[[0-9a-f:.]+\]):[1-9]\d{0,4}$`)
+	topicRegexp       = regexp.MustCompile(`^[\w.-]{1,249}$`)
+	placeholderRegexp = regexp.MustCompile(`\{\{(.*?)\}\}`)
 )
 
 // IsKafkaTopic reports whether Kafka allows a name for a topic.
 func IsKafkaTopic(name string) bool {
-	return topicForm.MatchString(name) && name != "." && name != ".."
+	return topicRegexp.MatchString(name) && name != "." && name != ".."
 }
 
 // commaList splits a setting, and drops empty and repeated items.
@@ -68,8 +68,8 @@ func commaList(setting string) (items []string) {
 	return items
 }
 
-// kafkaOption applies an option of a source or sink of Kafka.
-func (k *Connector) kafkaOption(source bool, option, setting string) (hint string, known bool) {
+// applyKafkaOption applies an option of a Kafka source or sink, if known. hint is empty on success, and otherwise says what to write instead.
+func (k *Connector) applyKafkaOption(isSource bool, option, setting string) (hint string, known bool) {
 	switch {
 	case slices.Contains(kafkaTuning, option):
 		k.Ignored = append(k.Ignored, option)
@@ -77,11 +77,11 @@ func (k *Connector) kafkaOption(source bool, option, setting string) (hint strin
 	case option == "optional.configuration":
 		for _, item := range commaList(setting) {
 			name, text, _ := strings.Cut(item, ":")
-			if hint, known = k.kafkaOption(source, strings.TrimSpace(name), strings.TrimSpace(text)); !known {
+			if hint, known = k.applyKafkaOption(isSource, strings.TrimSpace(name), strings.TrimSpace(text)); !known {
 				hint = "docs/guides/kafka.md lists the settings"
 			}
 			if hint != "" {
-				return shortened(name) + ": " + hint, true
+				return abbreviate(name) + ": " + hint, true
 			}
 		}
 		return "", true
@@ -91,16 +91,16 @@ func (k *Connector) kafkaOption(source bool, option, setting string) (hint strin
 		}
 		return hint, true
 	}
-	if hint, known = k.Kafka.connectionOption(option, setting); known {
+	if hint, known = k.Kafka.applyConnectionOption(option, setting); known {
 		return hint, true
 	}
-	if source {
-		return k.Kafka.sourceOption(option, setting)
+	if isSource {
+		return k.Kafka.applySourceOption(option, setting)
 	}
-	return k.Kafka.sinkOption(option, setting)
+	return k.Kafka.applySinkOption(option, setting)
 }
 
-func (k *Kafka) connectionOption(option, setting string) (hint string, known bool) {
+func (k *Kafka) applyConnectionOption(option, setting string) (hint string, known bool) {
 	switch upper := strings.ToUpper(setting); option {
 	case "bootstrap.servers":
 		if k.Servers, hint = brokerList(setting); strings.Contains(setting, "*") {
@@ -139,7 +139,7 @@ func brokerList(setting string) (brokers []string, hint string) {
 	brokers = commaList(strings.ToLower(setting))
 	invalid := func(broker string) bool {
 		_, err := strconv.ParseUint(broker[strings.LastIndexByte(broker, ':')+1:], 10, 16)
-		return err != nil || !brokerForm.MatchString(broker)
+		return err != nil || !brokerRegexp.MatchString(broker)
 	}
 	if slices.ContainsFunc(brokers, invalid) {
 		hint = "write hosts with their ports, as in 'a.example.org:9092, b.example.org:9092'"
@@ -147,7 +147,7 @@ func brokerList(setting string) (brokers []string, hint string) {
 	return brokers, hint
 }
 
-func (k *Kafka) sourceOption(option, setting string) (hint string, known bool) {
+func (k *Kafka) applySourceOption(option, setting string) (hint string, known bool) {
 	switch option {
 	case "topic.list", "topic":
 		if k.Topics = commaList(setting); slices.ContainsFunc(k.Topics, func(t string) bool { return !IsKafkaTopic(t) }) {
@@ -170,21 +170,21 @@ func (k *Kafka) sourceOption(option, setting string) (hint string, known bool) {
 			}
 		}
 	case "auto.offset.reset", "subscription.initial.position":
-		k.Latest, hint = either(setting, "latest", "earliest")
+		k.Latest, hint = parseChoice(setting, "latest", "earliest")
 	case "group.id":
 		k.Group = setting
 	case "enable.offsets.commit":
-		k.NoCommits, hint = either(setting, "false", "true")
+		k.NoCommits, hint = parseChoice(setting, "false", "true")
 	case "lost.offsets":
-		k.SkipLost, hint = either(setting, "skip", "wait")
+		k.SkipLost, hint = parseChoice(setting, "skip", "wait")
 	default:
 		return "", false
 	}
 	return hint, true
 }
 
-func (k *Kafka) sinkOption(option, setting string) (hint string, known bool) {
-	switch sample := templateForm.ReplaceAllString(setting, "0"); option {
+func (k *Kafka) applySinkOption(option, setting string) (hint string, known bool) {
+	switch sample := placeholderRegexp.ReplaceAllString(setting, "0"); option {
 	case "topic":
 		if k.Topic = setting; !IsKafkaTopic(sample) {
 			hint = "write one topic of letters, digits, the signs . _ - and {{field}}"
@@ -199,17 +199,18 @@ func (k *Kafka) sinkOption(option, setting string) (hint string, known bool) {
 			hint = "write a field as {{name}}"
 		}
 	case "durability":
-		k.LocalDurability, hint = either(setting, "local", "2")
+		k.LocalDurability, hint = parseChoice(setting, "local", "2")
 	case "enable.transactions":
-		k.NoTransactions, hint = either(setting, "false", "true")
+		k.NoTransactions, hint = parseChoice(setting, "false", "true")
 	default:
 		return "", false
 	}
 	return hint, true
 }
 
-// missingOption names an option that the declaration lacks.
-func (k *Kafka) missingOption(s *Stream) (hint string) {
+// complete validates the options once the stream's fields are known, and turns a Key that names a field into a placeholder. It
+// returns a hint for a missing or invalid option, or "".
+func (k *Kafka) complete(s *Stream) (hint string) {
 	switch {
 	case len(k.Servers) == 0:
 		return "write bootstrap.servers = 'kafka.example.org:9092'"
@@ -231,12 +232,12 @@ func (k *Kafka) missingOption(s *Stream) (hint string) {
 			return "add the topics of topic.offsets.map to topic.list"
 		}
 	}
-	if s.field(k.Key) >= 0 { // as in the sinks that are streams
+	if s.fieldIndex(k.Key) >= 0 { // as in the sinks that are streams
 		k.Key = "{{" + k.Key + "}}"
 	}
-	for _, found := range templateForm.FindAllStringSubmatch(k.Topic+" "+k.Key+" "+k.Partition, -1) {
-		if s.field(found[1]) < 0 {
-			return shortened(found[0]) + " is not a field: it has " + names(s.Fields)
+	for _, found := range placeholderRegexp.FindAllStringSubmatch(k.Topic+" "+k.Key+" "+k.Partition, -1) {
+		if s.fieldIndex(found[1]) < 0 {
+			return abbreviate(found[0]) + " is not a field: it has " + formatFieldNames(s.Fields)
 		}
 	}
 	return ""

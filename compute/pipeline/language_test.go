@@ -144,7 +144,7 @@ func TestChangeOfLanguageRestartsAffectedQueries(t *testing.T) {
 	t.Parallel()
 	const text = `CREATE STREAM s (v LONG, d DOUBLE); INSERT INTO kept SELECT sum(d) AS x FROM s GROUP BY v; INSERT INTO halves SELECT sum(v / 2) AS x FROM s;
 INSERT INTO byDouble SELECT count() AS n FROM s GROUP BY d;`
-	if lost := mustCompile(t, text).Lost(mustCompile(t, language2+text)); !slices.Equal(lost, []string{"halves", "byDouble"}) {
+	if lost := mustCompile(t, text).LostStates(mustCompile(t, language2+text)); !slices.Equal(lost, []string{"halves", "byDouble"}) {
 		t.Errorf("the states of %q are lost", lost)
 	}
 }

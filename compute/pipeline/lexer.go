@@ -8,40 +8,42 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
-type kind uint8
+type tokenKind uint8
 
 const (
-	endOfText kind = iota // the end of the text
-	word                  // a name or a keyword
-	quoted                // a name in backquotes
-	text                  // a string
-	number
-	code // the body of a function in JavaScript
-	sign // an operator or punctuation
+	tokenEOF        tokenKind = iota // the end of the text
+	tokenWord                        // a name or a keyword
+	tokenQuotedName                  // a name in backquotes
+	tokenString                      // a string
+	tokenNumber
+	tokenScript // the body of a function in JavaScript
+	tokenSymbol // an operator or punctuation
 )
 
 type token struct {
-	kind kind
+	kind tokenKind
 	text string // without quotes
 	at   int    // offset in the program
 	end  int    // offset after it
 }
 
-// is reports whether the token is a keyword, in any case.
-func (t *token) is(keyword string) bool { return t.kind == word && strings.EqualFold(t.text, keyword) }
+// is reports whether the token is the given keyword, ignoring case.
+func (t *token) is(keyword string) bool {
+	return t.kind == tokenWord && strings.EqualFold(t.text, keyword)
+}
 
 // String is the token as errors show it.
 func (t *token) String() string {
 	switch t.kind {
-	case endOfText:
+	case tokenEOF:
 		return "the end of the text"
-	case text:
+	case tokenString:
 		return "a string"
 	}
-	return "'" + shortened(t.text) + "'"
+	return "'" + abbreviate(t.text) + "'"
 }
 
-func shortened(s string) string {
+func abbreviate(s string) string {
 	const maxLen = 40
 	if len(s) <= maxLen {
 		return s
@@ -57,25 +59,25 @@ func errorAt(src string, at int, message, hint string) *parse.Error {
 	return parse.Fault(src, ast.Pos{Offset: at, Line: line, Column: column}, parse.Syntax, message, hint)
 }
 
-// scan splits a text into tokens. The last token is the end.
+// scan splits a text into tokens. The last one is tokenEOF.
 func scan(src string) (out []token, err *parse.Error) {
 	at := 0
 	for err == nil {
-		if at, err = skip(src, at); err != nil {
+		if at, err = skipSpace(src, at); err != nil {
 			break
 		}
-		t := token{kind: endOfText, at: at, end: at}
+		t := token{kind: tokenEOF, at: at, end: at}
 		switch n := len(out); {
 		case at == len(src):
 		case src[at] == '{' && n > 1 && out[n-2].is("RETURN"):
 			t, err = scriptBody(src, at)
-		case src[at] == '!' && at+1 < len(src) && letter(src[at+1]) && n > 0 && (out[n-1].is("FROM") || out[n-1].is("JOIN") || out[n-1].is("STREAM")):
-			t, err = next(src, at+1)
+		case src[at] == '!' && at+1 < len(src) && isLetter(src[at+1]) && n > 0 && (out[n-1].is("FROM") || out[n-1].is("JOIN") || out[n-1].is("STREAM")):
+			t, err = scanToken(src, at+1)
 			t.text, t.at = faultPrefix+t.text, at
 		default:
-			t, err = next(src, at)
+			t, err = scanToken(src, at)
 		}
-		if out = append(out, t); t.kind == endOfText {
+		if out = append(out, t); t.kind == tokenEOF {
 			break
 		}
 		at = t.end
@@ -83,31 +85,31 @@ func scan(src string) (out []token, err *parse.Error) {
 	return out, err
 }
 
-// next reads the token that begins at an offset.
-func next(src string, at int) (token, *parse.Error) {
+// scanToken reads the token that begins at an offset.
+func scanToken(src string, at int) (token, *parse.Error) {
 	t := token{at: at, end: at + 1}
 	switch c := src[at]; {
-	case letter(c):
-		t.kind = word
-		for t.end < len(src) && (letter(src[t.end]) || digit(src[t.end])) {
+	case isLetter(c):
+		t.kind = tokenWord
+		for t.end < len(src) && (isLetter(src[t.end]) || isDigit(src[t.end])) {
 			t.end++
 		}
-	case digit(c):
-		t.kind, t.end = number, numberEnd(src, at)
+	case isDigit(c):
+		t.kind, t.end = tokenNumber, numberEnd(src, at)
 		t.text = src[at:t.end]
-		if t.end < len(src) && strings.IndexByte("lLfFdD", src[t.end]) >= 0 && (t.end+1 == len(src) || !letter(src[t.end+1]) && !digit(src[t.end+1])) {
+		if t.end < len(src) && strings.IndexByte("lLfFdD", src[t.end]) >= 0 && (t.end+1 == len(src) || !isLetter(src[t.end+1]) && !isDigit(src[t.end+1])) {
 			t.end++ // 5L is a number, too
 		}
 		return t, nil
 	case c == '\'' || c == '"' || c == '`':
-		return quotation(src, at)
+		return scanQuoted(src, at)
 	default:
-		t.kind = sign
+		t.kind = tokenSymbol
 		if at+2 <= len(src) && strings.Contains("== != <= >= <> ->", src[at:at+2]) && src[at+1] != ' ' {
 			t.end++
 		} else if !strings.Contains("()[],;:.+-*/%<>=@#?", src[at:at+1]) {
 			r, _ := utf8.DecodeRuneInString(src[at:])
-			hint := foreignSigns[r]
+			hint := foreignSymbols[r]
 			if hint == "" {
 				hint = "put text into quotes"
 			}
@@ -118,8 +120,8 @@ func next(src string, at int) (token, *parse.Error) {
 	return t, nil
 }
 
-// skip consumes blanks and comments.
-func skip(src string, at int) (int, *parse.Error) {
+// skipSpace consumes blanks and comments.
+func skipSpace(src string, at int) (int, *parse.Error) {
 	for at < len(src) {
 		switch rest := src[at:]; {
 		case strings.IndexByte(" \t\r\n", rest[0]) >= 0:
@@ -143,8 +145,8 @@ func skip(src string, at int) (int, *parse.Error) {
 	return at, nil
 }
 
-// quotation reads a string or a quoted name. There are no escape sequences.
-func quotation(src string, at int) (token, *parse.Error) {
+// scanQuoted reads a string or a quoted name. There are no escape sequences.
+func scanQuoted(src string, at int) (token, *parse.Error) {
 	quote := src[at : at+1]
 	if strings.HasPrefix(src[at:], `"""`) {
 		quote = `"""`
@@ -154,9 +156,9 @@ func quotation(src string, at int) (token, *parse.Error) {
 	if n < 0 {
 		return token{}, errorAt(src, at, "the string does not end", "close it with "+quote)
 	}
-	t := token{kind: text, text: src[from : from+n], at: at, end: from + n + len(quote)}
+	t := token{kind: tokenString, text: src[from : from+n], at: at, end: from + n + len(quote)}
 	if quote == "`" {
-		t.kind = quoted
+		t.kind = tokenQuotedName
 	}
 	if !utf8.ValidString(t.text) {
 		return t, errorAt(src, at, "the string is not UTF-8", "save the program in UTF-8")
@@ -164,18 +166,20 @@ func quotation(src string, at int) (token, *parse.Error) {
 	return t, nil
 }
 
-func letter(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c == '$' }
-func digit(c byte) bool  { return c >= '0' && c <= '9' }
+func isLetter(c byte) bool {
+	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c == '$'
+}
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
 // numberEnd finds the end of a number: digits, a fraction, an exponent.
 func numberEnd(src string, at int) int {
 	digits := func() {
-		for at < len(src) && digit(src[at]) {
+		for at < len(src) && isDigit(src[at]) {
 			at++
 		}
 	}
 	digits()
-	if at+1 < len(src) && src[at] == '.' && digit(src[at+1]) {
+	if at+1 < len(src) && src[at] == '.' && isDigit(src[at+1]) {
 		at++
 		digits()
 	}
@@ -184,7 +188,7 @@ func numberEnd(src string, at int) int {
 		if e < len(src) && (src[e] == '+' || src[e] == '-') {
 			e++
 		}
-		if e < len(src) && digit(src[e]) {
+		if e < len(src) && isDigit(src[e]) {
 			at = e
 			digits()
 		}

@@ -52,7 +52,9 @@ func callOf(pos ast.Pos, function string, args ...ast.Expr) ast.Expr {
 	return &ast.Call{Pos: pos, Name: function, Args: args}
 }
 
-func textOf(pos ast.Pos, s string) ast.Expr { return &ast.Literal{Pos: pos, Value: value.String(s)} }
+func stringExpr(pos ast.Pos, s string) ast.Expr {
+	return &ast.Literal{Pos: pos, Value: value.String(s)}
+}
 
 func isNull(e ast.Expr) bool {
 	l, ok := e.(*ast.Literal)
@@ -67,7 +69,7 @@ func condition(e ast.Expr) ast.Expr {
 		return e
 	}
 	if call.Name == logicBetween {
-		return find("between", len(call.Args)).apply(call.Pos, call.Args)
+		return findFunction("between", len(call.Args)).apply(call.Pos, call.Args)
 	}
 	op, ok := logicOperator(call.Name)
 	if !ok {
@@ -102,7 +104,7 @@ func canBeNull(e ast.Expr) bool {
 	return !isLiteral || isNull(e)
 }
 
-// threeValued returns the function of a binary operator.
+// threeValued returns the implementation of a binary operator under three-valued logic.
 func threeValued(op ast.Op) evalFunc {
 	if op == ast.OpAnd || op == ast.OpOr {
 		return func(_ *fn.Context, args []value.Value) value.Value {
@@ -118,7 +120,8 @@ func threeValued(op ast.Op) evalFunc {
 	}, value.Null())
 }
 
-// connective computes OR, which one true operand decides, or AND, which one false operand decides.
+// connective computes a three-valued OR if decisive is true, and AND otherwise. An operand equal to decisive decides the result
+// even if the other is null.
 func connective(decisive bool, a, b value.Value) value.Value {
 	switch {
 	case !a.IsNull() && fn.ToBool(a) == decisive, !b.IsNull() && fn.ToBool(b) == decisive:

@@ -13,7 +13,7 @@ import (
 func (c *checker) lower() {
 	for _, s := range slices.Clone(c.statements) {
 		c.refuseUnusedWindows(s)
-		c.declaredWindows(s)
+		c.inheritDeclaredWindows(s)
 		if s.join != nil {
 			c.joinAggregation(s)
 		}
@@ -33,7 +33,7 @@ func (c *checker) lower() {
 func (c *checker) refuseUnusedWindows(s *statement) {
 	refuse := func(w *windowCall) {
 		if w != nil && (c.Language == 2 || w.unique != nil) {
-			c.fail(s.at, "the window "+shortened(w.text)+" would have no effect in this query", ownQueryHint)
+			c.fail(s.at, "the window "+abbreviate(w.text)+" would have no effect in this query", ownQueryHint)
 		}
 	}
 	for _, st := range s.stages { // other windows pass on all rows as they arrive
@@ -51,7 +51,7 @@ func (c *checker) refuseUnusedWindows(s *statement) {
 
 const ownQueryHint = "write a query with only this window and INSERT INTO, and read its result"
 
-// faultPrefix begins the name of a fault stream.
+// faultPrefix begins the name of a fault stream, which receives the rows on which a query fails.
 const faultPrefix = "!"
 
 // declareFaults declares the fault stream of a stream. If no query reads it, failures stay faults of the pipeline.
@@ -61,10 +61,10 @@ func (c *checker) declareFaults(s *Stream) {
 		return
 	}
 	s.Faults = &Stream{Name: faults, Target: faultPrefix + s.Target, at: s.at, form: formSource, written: true, Fields: append(slices.Clone(s.Fields), Field{Name: "_error", Type: String})}
-	if c.stream(faults) != nil || s.field("_error") >= 0 {
+	if c.stream(faults) != nil || s.fieldIndex("_error") >= 0 {
 		c.fail(s.at, "the names "+faults+" and _error belong to the fault stream", "choose other names")
 	}
-	s.Faults.number()
+	s.Faults.initRowVariables()
 	c.Streams = append(c.Streams, s.Faults)
 }
 
@@ -87,14 +87,14 @@ func (c *checker) lowerWindow(s *statement) {
 	if w.unique != nil {
 		kind = "unique:" + kind
 	}
-	timed := func(window string) *windowCall { return &windowCall{name: name{window, w.at}, args: w.args} }
+	withSameArgs := func(window string) *windowCall { return &windowCall{name: name{window, w.at}, args: w.args} }
 	keys := []ast.Expr{w.unique}
-	isFirst := &ast.Binary{Pos: at(w.at), Op: ast.OpEqual, L: callOf(at(w.at), "count"), R: &ast.Literal{Pos: at(w.at), Value: value.Int(1)}}
+	isFirst := &ast.Binary{Pos: posAt(w.at), Op: ast.OpEqual, L: callOf(posAt(w.at), "count"), R: &ast.Literal{Pos: posAt(w.at), Value: value.Int(1)}}
 	switch kind {
 	case "delay":
-		c.precede(s, &statement{window: timed("SLIDING_TIME"), events: ExpiredEvents})
+		c.insertUpstream(s, &statement{window: withSameArgs("SLIDING_TIME"), events: ExpiredEvents})
 	case "unique:deduplicate":
-		c.precede(s, &statement{window: timed("SLIDING_TIME"), groups: keys, having: isFirst, ordered: true})
+		c.insertUpstream(s, &statement{window: withSameArgs("SLIDING_TIME"), groups: keys, having: isFirst, ordered: true})
 	case "unique:first", "unique:ever":
 		for _, a := range w.args {
 			if keys = append(keys, a.expr); a.expr == nil {
@@ -102,27 +102,27 @@ func (c *checker) lowerWindow(s *statement) {
 			}
 		}
 		if kind == "unique:ever" {
-			s.window = &windowCall{name: name{"SLIDING_LENGTH", w.at}, unique: callOf(at(w.at), "list:create", keys...), unbounded: true}
+			s.window = &windowCall{name: name{"SLIDING_LENGTH", w.at}, unique: callOf(posAt(w.at), "list:create", keys...), unbounded: true}
 			return
 		}
 		if s.events == AllEvents { // no row ever leaves
 			s.events = CurrentEvents
 		}
-		c.precede(s, &statement{groups: keys, having: isFirst, ordered: c.Language == 2})
+		c.insertUpstream(s, &statement{groups: keys, having: isFirst, ordered: c.Language == 2})
 	case "unique:tumbling_time", "unique:timebatch", "unique:tumbling_first_time", "unique:firsttimebatch":
-		if c.precede(s, &statement{window: timed("TUMBLING_TIME"), groups: keys, firstRow: strings.Contains(kind, "first")}); s.aggregates() {
-			s.window = timed("TUMBLING_TIME")
+		if c.insertUpstream(s, &statement{window: withSameArgs("TUMBLING_TIME"), groups: keys, firstRow: strings.Contains(kind, "first")}); s.isAggregating() {
+			s.window = withSameArgs("TUMBLING_TIME")
 		}
 	case "externaltime", "sliding_external_time":
-		c.externalTime(s, timed("SLIDING_TIME"))
+		c.lowerExternalTime(s, withSameArgs("SLIDING_TIME"))
 	case "externaltimebatch", "tumbling_external_time":
-		c.externalTime(s, timed("TUMBLING_TIME"))
+		c.lowerExternalTime(s, withSameArgs("TUMBLING_TIME"))
 	}
 }
 
-// precede removes the window of s, and inserts another statement, first, between s and its input.
-func (c *checker) precede(s, first *statement) {
-	if s.join != nil || s.each != nil || s.stages != nil || s.events != CurrentEvents {
+// insertUpstream removes the window of s, and inserts another statement, first, between s and its input.
+func (c *checker) insertUpstream(s, first *statement) {
+	if s.join != nil || s.tokenizer != nil || s.stages != nil || s.events != CurrentEvents {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)
 	}
 	between := "the rows of " + s.from.text + " for " + s.into.text
@@ -133,30 +133,30 @@ func (c *checker) precede(s, first *statement) {
 	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == between }) {
 		between += "'"
 	}
-	first.at, first.all, first.part, first.into = s.at, true, s.part, name{between, s.at}
+	first.at, first.selectAll, first.part, first.into = s.at, true, s.part, name{between, s.at}
 	first.from, first.alias, first.filters = s.from, s.alias, s.filters
 	s.alias, s.from, s.filters, s.window = cmp.Or(s.alias, s.from), first.into, nil, nil
 	c.statements, c.extended = append(c.statements, first), true
 }
 
-// externalTime makes the first argument of a window the event time of its input.
-func (c *checker) externalTime(s *statement, w *windowCall) {
+// lowerExternalTime makes the first argument of a window the event time of its input.
+func (c *checker) lowerExternalTime(s *statement, w *windowCall) {
 	var field *ast.Ref
 	if len(w.args) > 1 {
 		field, _ = w.args[0].expr.(*ast.Ref)
 	}
 	from := c.stream(s.from.text)
 	written := slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == s.from.text })
-	if field == nil || from == nil || written || from.field(field.Name) < 0 || from.timeName != "" && from.timeName != field.Name {
+	if field == nil || from == nil || written || from.fieldIndex(field.Name) < 0 || from.timeName != "" && from.timeName != field.Name {
 		return // windowNamed refuses it
 	}
 	if from.timeName == "" {
-		from.timeName, from.Time = field.Name, from.field(field.Name)
+		from.timeName, from.Time = field.Name, from.fieldIndex(field.Name)
 		c.warn(field.Name + " is the event time of " + from.Name + " in all queries")
 	}
 	if w.args = w.args[1:]; len(w.args) == 2 {
 		if _, isField := w.args[1].expr.(*ast.Ref); isField {
-			c.ignore("the start time of a window", "periods begin at multiples of their size")
+			c.warnIgnored("the start time of a window", "periods begin at multiples of their size")
 			w.args = w.args[:1]
 		}
 	}

@@ -39,7 +39,7 @@ func (p *Program) checkDroppedOptions(fieldless []*Stream) {
 
 // checkSessionKey reports a query that lacks the key of a named session window. In language 1, only the first query gets it.
 func (p *Program) checkSessionKey(s *statement) {
-	key := s.window.takenKey
+	key := s.window.sessionKey
 	if key == nil {
 		return
 	}
@@ -65,5 +65,5 @@ func (p *Program) checkConversion(at int, typeName ast.Expr, adHoc bool) {
 		hint = "write '" + strings.ToLower(string(meant)) + "'"
 	}
 	// A number may serve as well, as in a concatenation. Only an ad hoc query is refused, because its reply has no warnings.
-	p.reportMistake(at, adHoc && (meant == String || meant == Bool || meant == Object), "a conversion treats the unknown type '"+shortened(text)+"' as 'double'", hint)
+	p.reportMistake(at, adHoc && (meant == String || meant == Bool || meant == Object), "a conversion treats the unknown type '"+abbreviate(text)+"' as 'double'", hint)
 }

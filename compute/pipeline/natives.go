@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Functions that the checker calls, and that C8QL lacks.
+// Names of functions that C8QL lacks. The checker generates calls to them.
 const (
 	quotientCall  = "QUOTIENT"
 	presentCall   = "IS_PRESENT"
@@ -36,16 +36,16 @@ var strictNatives = map[string]evalFunc{
 	"TIME_EXTRACT": extractTime,
 	"CHANGE_BASE":  changeBase,
 	"EXPONENT": func(_ *fn.Context, args []value.Value) value.Value {
-		const ofZero = -1023 // as IEEE 754 stores it
-		return value.Int(int64(max(ofZero, math.Ilogb(fn.ToNumber(args[0])))))
+		const exponentOfZero = -1023 // as IEEE 754 stores it
+		return value.Int(int64(max(exponentOfZero, math.Ilogb(fn.ToNumber(args[0])))))
 	},
 	"FROM_HEX":      fromHex,
 	"FILL_TEMPLATE": fillTemplate,
 	"PSEUDONYM":     pseudonym,
 }
 
-// native returns a function that C8QL lacks, or nil.
-func native(name string) evalFunc {
+// lookupNative returns the Go implementation of a function that C8QL lacks, or nil.
+func lookupNative(name string) evalFunc {
 	if op, ok := logicOperator(name); ok {
 		return threeValued(op)
 	}
@@ -70,7 +70,7 @@ func native(name string) evalFunc {
 func quotient(c *fn.Context, args []value.Value) value.Value {
 	a, wholeA := args[0].Int64()
 	b, wholeB := args[1].Int64()
-	if wholeA && wholeB && b != 0 && b != -1 { // the least number divided by -1 overflows
+	if wholeA && wholeB && b != 0 && b != -1 { // math.MinInt64 / -1 overflows
 		return value.Int(a / b)
 	}
 	return truncated(operator.Binary(c, ast.OpDivide, args[0], args[1]))

@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// C8QL takes null for 0 or for the empty text, which would turn a missing reading into a value. Pipelines differ in how
-// their expressions are evaluated, and not in how they are written, because stored state is identified by their text.
+// C8QL treats null as 0 or as the empty string, which would turn a missing sensor reading into a value. Pipelines therefore
+// propagate nulls. They do so by changing how expressions are evaluated and leave their text as it is, because stored state is
+// identified by that text.
 
 // nullGuard names a function that gives its first argument, or null if any other is null. The function Text omits these guards.
 const nullGuard = "NULL_GUARD"
@@ -33,7 +34,7 @@ func Lookup(name string) (*fn.Function, bool) {
 		first := func(_ *fn.Context, args []value.Value) value.Value { return args[0] }
 		return &fn.Function{Name: name, Eval: unlessNull(first, value.Null())}, true
 	}
-	if eval := native(name); eval != nil {
+	if eval := lookupNative(name); eval != nil {
 		return &fn.Function{Name: name, Eval: eval}, true
 	}
 	original, ok := fn.Lookup(name)
@@ -61,11 +62,11 @@ func Lookup(name string) (*fn.Function, bool) {
 	return &f, true
 }
 
-// unlessNull returns a function that gives ofNull if an argument is null, and otherwise calls eval.
-func unlessNull(eval evalFunc, ofNull value.Value) evalFunc {
+// unlessNull returns a function that yields nullResult if an argument is null, and otherwise calls eval.
+func unlessNull(eval evalFunc, nullResult value.Value) evalFunc {
 	return func(c *fn.Context, args []value.Value) value.Value {
 		if slices.ContainsFunc(args, value.Value.IsNull) {
-			return ofNull
+			return nullResult
 		}
 		return eval(c, args)
 	}
@@ -97,30 +98,30 @@ func (s *Stream) guardKeys(condition ast.Expr) ast.Expr {
 	case ast.OpAnd, ast.OpOr:
 		return &ast.Binary{Pos: b.Pos, Op: b.Op, L: s.guardKeys(b.L), R: s.guardKeys(b.R)}
 	case ast.OpEqual:
-		if len(s.owners(b.L)) > 0 && len(s.owners(b.R)) > 0 && len(s.owners(b)) > 1 {
+		if len(s.qualifiersIn(b.L)) > 0 && len(s.qualifiersIn(b.R)) > 0 && len(s.qualifiersIn(b)) > 1 {
 			return &ast.Call{Pos: b.Pos, Name: nullGuard, Args: []ast.Expr{b, b.L}}
 		}
 	}
 	return condition
 }
 
-// owners returns the stages or join sides whose fields an expression reads.
-func (s *Stream) owners(e ast.Expr) map[string]bool {
+// qualifiersIn returns the stages or join sides whose fields an expression reads.
+func (s *Stream) qualifiersIn(e ast.Expr) map[string]bool {
 	owners := map[string]bool{}
 	ast.Walk(e, func(e ast.Expr) bool {
 		if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var.ID < len(s.Fields) {
-			owners[s.Fields[x.Var.ID].owner] = true
+			owners[s.Fields[x.Var.ID].qualifier] = true
 		}
 		return true
 	})
 	return owners
 }
 
-// runningTotal resolves an expression after SET that reads the document. Its + and - take null for 0, so that a total
-// starts in a document that lacks the field, and stays when one event lacks its amount.
-func (r *resolver) runningTotal(e ast.Expr) ast.Expr {
+// resolveRunningTotal resolves a SET expression that reads the document. Its + and - treat null as 0, so that a total can start
+// in a document that lacks the field, and survives an event that lacks its amount.
+func (r *resolver) resolveRunningTotal(e ast.Expr) ast.Expr {
 	orZero := func(term ast.Expr) ast.Expr {
-		return &ast.Call{Pos: term.At(), Name: "NOT_NULL", Args: []ast.Expr{r.runningTotal(term), &ast.Literal{Pos: term.At(), Value: value.Int(0)}}}
+		return &ast.Call{Pos: term.At(), Name: "NOT_NULL", Args: []ast.Expr{r.resolveRunningTotal(term), &ast.Literal{Pos: term.At(), Value: value.Int(0)}}}
 	}
 	return r.walk(e, func(e ast.Expr) (ast.Expr, bool) {
 		if b, ok := e.(*ast.Binary); ok && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// option applies an option of a stream. For an invalid one it returns a hint that says what is valid.
-func (c *checker) option(s *Stream, option, text string) (hint string) {
+// applyOption applies an option of a stream. For an invalid one it returns a hint that says what is valid.
+func (c *checker) applyOption(s *Stream, option, text string) (hint string) {
 	table := s.form == formTable || s.form == formStore
 	option, text = c.canonicalOption(s, option, text)
-	if hint, known := s.sinkOption(option, text); known {
+	if hint, known := s.applySinkOption(option, text); known {
 		return hint
 	}
 	switch option {
@@ -52,7 +52,7 @@ func (c *checker) option(s *Stream, option, text string) (hint string) {
 		}
 		c.Earliest, s.initialPosition = strings.EqualFold(text, "earliest"), strings.ToLower(text)
 	default:
-		return c.otherOption(s, option, text)
+		return c.applyOtherOption(s, option, text)
 	}
 	return ""
 }
@@ -105,14 +105,14 @@ var ignoredOptions = map[string]string{
 	"receiver.url": "streams take messages at the address of the location",
 }
 
-// ignore warns of a setting that has no effect.
-func (p *Program) ignore(what, why string) {
+// warnIgnored warns of a setting that has no effect.
+func (p *Program) warnIgnored(what, why string) {
 	p.extended = true
 	p.warn(what + " has no effect: " + why)
 }
 
-// otherOption applies an option that says nothing about where the rows of a stream are.
-func (c *checker) otherOption(s *Stream, option, text string) (hint string) {
+// applyOtherOption handles OnError.action, and the options that are ignored, unsupported or unknown.
+func (c *checker) applyOtherOption(s *Stream, option, text string) (hint string) {
 	switch {
 	case option == "onerror.action":
 		action := strings.ToLower(text)
@@ -121,7 +121,7 @@ func (c *checker) otherOption(s *Stream, option, text string) (hint string) {
 		}
 		return ""
 	case ignoredOptions[option] != "":
-		c.ignore("the option "+option, ignoredOptions[option])
+		c.warnIgnored("the option "+option, ignoredOptions[option])
 		return ""
 	case strings.HasPrefix(option, "map."):
 		return mappingHint

@@ -17,7 +17,7 @@ const (
 	maxDepth      = 60
 )
 
-// form is the word with which a stream or table was declared.
+// form is the keyword that follows CREATE in a declaration.
 type form string
 
 const (
@@ -40,29 +40,29 @@ type parser struct {
 	current   token
 	previous  token // the last token that was consumed
 	err       *parse.Error
-	depth     int               // of the current expression
+	depth     int               // nesting depth of the current expression
 	nodes     int               // how many nodes the current expression has
-	extended  bool              // as in Program
-	fractions map[ast.Expr]bool // as in checker
+	extended  bool              // the text has syntax that older releases reject; see Program.extended
+	fractions map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0; shared with the checker
 }
 
-// statement is INSERT INTO ... SELECT as it was written.
+// statement is a parsed query, such as INSERT INTO ... SELECT, before its names are resolved.
 type statement struct {
 	at             int
 	into, from     name
-	stages         []stage // of a pattern; from is that of the first one
+	stages         []stage // the elements of a row pattern; from is then the input of the first one
 	every          bool    // EVERY applies to the first stage
 	restarts       bool    // EVERY (...) encloses the whole pattern
 	adjacent       bool    // commas separate the stages
 	within         int64   // WITHIN of a pattern, in milliseconds
-	alias          name    // of from
+	alias          name    // the alias of from
 	join           *joinClause
-	each           *eachCall
+	tokenizer      *eachCall
 	filters, where ast.Expr // the conditions in [...] after the input, and the one after WHERE
 	window         *windowCall
-	all            bool   // SELECT *
+	selectAll      bool   // SELECT *
 	firstRow       bool   // * stands for the first row of a group, not the last
-	ordered        bool   // as in Query
+	ordered        bool   // see Query.Ordered
 	target         string // the Target of a generated output stream; empty for its name
 	columns        []selectColumn
 	groups         []ast.Expr
@@ -84,18 +84,19 @@ type name struct {
 	at   int
 }
 
-// selectColumn is a column as it was written.
+// selectColumn is a parsed column of SELECT, or an assignment of SET.
 type selectColumn struct {
 	name
 	expr ast.Expr
 }
 
+// windowCall is a parsed window, such as SLIDING_TIME(5 sec).
 type windowCall struct {
 	name
-	args      []argument
-	unique    ast.Expr // the key of a unique window; nil for other windows
-	takenKey  ast.Expr // the key of a session, once a query has moved it from args to its groups
-	unbounded bool     // it counts rows, without a limit
+	args       []argument
+	unique     ast.Expr // the key of a unique window; nil for other windows
+	sessionKey ast.Expr // the key of a session, once a query has moved it from args to its groups
+	unbounded  bool     // it counts rows, without a limit
 }
 
 // argument is an argument of a window: a duration or an expression.
@@ -117,20 +118,20 @@ func (p *parser) fail(at int, message, hint string) {
 	if p.err == nil {
 		p.err = errorAt(p.src, at, message, hint)
 	}
-	p.current = token{kind: endOfText, at: len(p.src), end: len(p.src)}
+	p.current = token{kind: tokenEOF, at: len(p.src), end: len(p.src)}
 	p.tokens = []token{p.current}
 }
 
 // unexpected fails at the current token.
 func (p *parser) unexpected(want string) {
-	p.fail(p.current.at, "unexpected "+p.current.String(), guess(&p.previous, &p.current, want))
+	p.fail(p.current.at, "unexpected "+p.current.String(), unexpectedTokenHint(&p.previous, &p.current, want))
 }
 
-func (p *parser) isSign(s string) bool { return p.current.kind == sign && p.current.text == s }
+func (p *parser) isSymbol(s string) bool { return p.current.kind == tokenSymbol && p.current.text == s }
 
 // accept consumes an operator or punctuation token if it is next.
 func (p *parser) accept(s string) bool {
-	if !p.isSign(s) {
+	if !p.isSymbol(s) {
 		return false
 	}
 	p.next()
@@ -161,9 +162,9 @@ func (p *parser) expectKeyword(keyword string) {
 // name reads an identifier.
 func (p *parser) name(what string) name {
 	t := p.current
-	if t.kind != word && t.kind != quoted || t.kind == word && reserved[strings.ToUpper(t.text)] {
+	if t.kind != tokenWord && t.kind != tokenQuotedName || t.kind == tokenWord && reserved[strings.ToUpper(t.text)] {
 		hint := what
-		if t.kind == word {
+		if t.kind == tokenWord {
 			hint += "; write `" + t.text + "` in backquotes if it is a name"
 		}
 		p.unexpected(hint)
@@ -180,7 +181,7 @@ var reserved = map[string]bool{"SELECT": true, "FROM": true, "WHERE": true, "GRO
 // program reads the whole text.
 func (p *parser) program(c *checker) {
 	p.next()
-	for n, statements := 0, 0; p.current.kind != endOfText; n++ {
+	for n, statements := 0, 0; p.current.kind != tokenEOF; n++ {
 		if p.accept(";") {
 			continue
 		}
@@ -192,7 +193,7 @@ func (p *parser) program(c *checker) {
 			c.warn(fmt.Sprintf("the program has more than %d statements: divide it into several pipelines", maxStatements))
 		}
 		switch {
-		case p.isSign("@"):
+		case p.isSymbol("@"):
 			p.annotation(c)
 			continue
 		case p.acceptKeyword("CREATE"), p.acceptKeyword("DEFINE"):
@@ -200,14 +201,14 @@ func (p *parser) program(c *checker) {
 		case p.acceptKeyword("PARTITION"):
 			p.partition(c)
 		case p.current.is("INSERT"), p.current.is("SELECT"), p.current.is("FROM"), p.current.is("UPDATE"), p.current.is("DELETE"):
-			c.statements = append(c.statements, p.insert(&statement{at: p.current.at}))
+			c.statements = append(c.statements, p.query(&statement{at: p.current.at}))
 		default:
 			p.unexpected("CREATE, INSERT INTO, UPDATE, DELETE or PARTITION")
 		}
 		if len(c.pending) > 0 {
 			p.fail(c.pending[0].at, "@"+c.pending[0].text+" has no stream or table", "write it before DEFINE STREAM or DEFINE TABLE")
 		}
-		if p.current.kind != endOfText && p.previous.kind != code {
+		if p.current.kind != tokenEOF && p.previous.kind != tokenScript {
 			p.expect(";")
 		}
 	}
@@ -215,7 +216,7 @@ func (p *parser) program(c *checker) {
 
 func (p *parser) string() string {
 	t := p.current
-	if t.kind != text {
+	if t.kind != tokenString {
 		p.unexpected("a string in quotes")
 		return ""
 	}
@@ -244,17 +245,17 @@ func (p *parser) create(c *checker) {
 		p.next()
 	}
 	n := p.name("a name")
-	if p.previous.kind == word && strings.HasPrefix(n.text, faultPrefix) {
+	if p.previous.kind == tokenWord && strings.HasPrefix(n.text, faultPrefix) {
 		p.fail(n.at, "a fault stream is not declared", "leave the statement out: OnError.action = 'stream' declares it")
 	}
 	s.Name, s.Target, s.at = n.text, n.text, n.at
-	for p.err == nil && !p.isSign(";") && p.current.kind != endOfText && !p.current.is("AS") {
+	for p.err == nil && !p.isSymbol(";") && p.current.kind != tokenEOF && !p.current.is("AS") {
 		switch {
 		case p.acceptKeyword("WITH"):
 			p.options(c, s)
-		case p.isSign("(") && s.Fields == nil:
+		case p.isSymbol("(") && s.Fields == nil:
 			p.fields(s)
-		case s.form == formWindow && s.Fields != nil && s.window == nil && p.current.kind == word:
+		case s.form == formWindow && s.Fields != nil && s.window == nil && p.current.kind == tokenWord:
 			s.window = p.window()
 			if p.acceptKeyword("OUTPUT") {
 				if !p.acceptKeyword("ALL") && !p.acceptKeyword("CURRENT") {
@@ -267,7 +268,7 @@ func (p *parser) create(c *checker) {
 		}
 	}
 	if p.acceptKeyword("AS") { // CREATE STREAM results AS SELECT ...
-		c.statements = append(c.statements, p.insert(&statement{at: p.current.at, into: n}))
+		c.statements = append(c.statements, p.query(&statement{at: p.current.at, into: n}))
 		if len(s.Fields) == 0 && s.form == formStream && !s.stored {
 			c.fieldless = append(c.fieldless, s)
 			return // the stream takes its fields from the query
@@ -288,7 +289,7 @@ func (p *parser) create(c *checker) {
 
 // createOther reads a declaration that is not of a stream or table.
 func (c *checker) createOther(p *parser) {
-	switch hint := foreign[strings.ToUpper(p.current.text)]; {
+	switch hint := foreignDeclarations[strings.ToUpper(p.current.text)]; {
 	case p.acceptKeyword(string(formTrigger)):
 		p.trigger(c)
 	case p.acceptKeyword(string(formFunction)):
@@ -308,7 +309,7 @@ func (p *parser) fields(s *Stream) {
 		n := p.name("the name of a field")
 		f := Field{Name: n.text, Type: typeNamed(&p.current)}
 		if f.Type == "" {
-			want := "the type of " + shortened(n.text) + ": STRING, INT, LONG, DOUBLE, FLOAT, BOOL or OBJECT"
+			want := "the type of " + abbreviate(n.text) + ": STRING, INT, LONG, DOUBLE, FLOAT, BOOL or OBJECT"
 			if t := foreignTypes[strings.ToUpper(p.current.text)]; t != "" {
 				p.fail(p.current.at, "unexpected "+p.current.String(), "write "+string(t)+". Expected "+want)
 			}
@@ -316,8 +317,8 @@ func (p *parser) fields(s *Stream) {
 			return
 		}
 		p.next()
-		if s.field(f.Name) >= 0 {
-			p.fail(n.at, "the field "+shortened(n.text)+" is there twice", "give each field a name of its own")
+		if s.fieldIndex(f.Name) >= 0 {
+			p.fail(n.at, "the field "+abbreviate(n.text)+" is there twice", "give each field a name of its own")
 		}
 		if s.Fields = append(s.Fields, f); len(s.Fields) > maxFields {
 			p.fail(n.at, fmt.Sprintf("%s has more than %d fields", s.Name, maxFields), "gather some of them into an OBJECT")
@@ -342,10 +343,10 @@ func typeNamed(name *token) Type {
 	return ""
 }
 
-// dotted reads the name of an option, such as map.type.
-func (p *parser) dotted() name {
+// dottedName reads the name of an option, such as map.type.
+func (p *parser) dottedName() name {
 	part := func(what string) name {
-		if t := p.current; t.kind == word { // keywords too, as in group.id
+		if t := p.current; t.kind == tokenWord { // keywords too, as in group.id
 			p.extended = p.extended || reserved[strings.ToUpper(t.text)]
 			p.next()
 			return name{t.text, t.at}
@@ -363,24 +364,25 @@ func (p *parser) dotted() name {
 func (p *parser) options(c *checker, s *Stream) {
 	p.expect("(")
 	for p.err == nil && !p.accept(")") {
-		option := p.dotted()
+		option := p.dottedName()
 		p.expect("=")
 		argument := p.current
 		if p.string(); p.err != nil {
 			return
 		}
-		if hint := c.option(s, strings.ToLower(option.text), argument.text); hint != "" {
-			p.fail(option.at, s.Name+" cannot have "+option.text+" = '"+shortened(argument.text)+"'", hint)
+		if hint := c.applyOption(s, strings.ToLower(option.text), argument.text); hint != "" {
+			p.fail(option.at, s.Name+" cannot have "+option.text+" = '"+abbreviate(argument.text)+"'", hint)
 		}
-		if !p.isSign(")") {
+		if !p.isSymbol(")") {
 			p.expect(",")
 		}
 	}
 }
 
-// insert reads INSERT INTO ... SELECT ... FROM ... The parts may have any order: the classic form begins with FROM.
-func (p *parser) insert(s *statement) *statement {
-	for p.err == nil && !p.isSign(";") && p.current.kind != endOfText && (s.part == nil || !p.current.is("END")) {
+// query reads INSERT INTO ... SELECT ... FROM ..., or an UPDATE or DELETE. The clauses may come in any order, because the
+// reference system's older ("classic") syntax begins with FROM.
+func (p *parser) query(s *statement) *statement {
+	for p.err == nil && !p.isSymbol(";") && p.current.kind != tokenEOF && (s.part == nil || !p.current.is("END")) {
 		switch {
 		case s.into.text == "" && p.acceptKeyword("INSERT"):
 			if p.acceptKeyword("EVENTS") { // short for CURRENT EVENTS
@@ -391,7 +393,7 @@ func (p *parser) insert(s *statement) *statement {
 			s.into = p.input("the name of a stream or table")
 		case s.into.text == "" && (p.current.is("UPDATE") || p.current.is("DELETE")):
 			p.changeClause(s)
-		case !s.all && s.columns == nil && p.acceptKeyword("SELECT"):
+		case !s.selectAll && s.columns == nil && p.acceptKeyword("SELECT"):
 			p.columns(s)
 		case s.from.text == "" && p.acceptKeyword("FROM"):
 			p.fromClause(s)
@@ -401,7 +403,7 @@ func (p *parser) insert(s *statement) *statement {
 		}
 	}
 	if s.columns == nil {
-		s.all = true // the classic form may omit SELECT: from a insert into b
+		s.selectAll = true // the classic form may omit SELECT: from a insert into b
 	}
 	for _, part := range []struct {
 		present bool
@@ -421,16 +423,16 @@ func (p *parser) inputClauses(s *statement) {
 		case p.accept("["):
 			s.filters = conjoin(s.filters, p.expr())
 			p.expect("]")
-		case s.window == nil && p.isSign("#") && p.tokens[0].is("UNIQUE"): // #unique:deduplicate(key, 1 min)
+		case s.window == nil && p.isSymbol("#") && p.tokens[0].is("UNIQUE"): // #unique:deduplicate(key, 1 min)
 			p.next()
 			s.window = p.window()
-		case s.each == nil && s.join == nil && p.isSign("#") && !p.tokens[0].is("WINDOW"):
-			s.each = p.each()
-		case s.window == nil && (p.isSign("#") || p.current.is("WINDOW")): // #window.time(5 sec)
+		case s.tokenizer == nil && s.join == nil && p.isSymbol("#") && !p.tokens[0].is("WINDOW"):
+			s.tokenizer = p.tokenizerCall()
+		case s.window == nil && (p.isSymbol("#") || p.current.is("WINDOW")): // #window.time(5 sec)
 			s.window = p.windowClause()
 		case s.alias.text == "" && s.join == nil && p.acceptKeyword("AS"):
 			s.alias = p.name("another name for " + s.from.text)
-		case s.join == nil && p.joins():
+		case s.join == nil && p.atJoin():
 			s.join = p.join(s)
 		default:
 			return
@@ -438,7 +440,7 @@ func (p *parser) inputClauses(s *statement) {
 	}
 }
 
-// expectDuration reads a time above zero.
+// expectDuration reads a positive duration, in milliseconds.
 func (p *parser) expectDuration() int64 {
 	begin := p.current.at
 	ms, _ := p.duration()
@@ -448,7 +450,7 @@ func (p *parser) expectDuration() int64 {
 	return ms
 }
 
-// clause reads a condition or GROUP BY.
+// clause reads WHERE, HAVING, GROUP BY or OUTPUT.
 func (p *parser) clause(s *statement) {
 	switch {
 	case s.where == nil && p.acceptKeyword("WHERE"):
@@ -471,7 +473,7 @@ func (p *parser) clause(s *statement) {
 
 func (p *parser) columns(s *statement) {
 	if p.accept("*") {
-		s.all = true
+		s.selectAll = true
 		return
 	}
 	for more := true; more && p.err == nil; more = p.accept(",") {
@@ -479,7 +481,7 @@ func (p *parser) columns(s *statement) {
 		c.expr = p.expr()
 		if p.acceptKeyword("AS") {
 			c.name = p.name("the name of the column")
-		} else if r, ok := lastName(c.expr); ok {
+		} else if r, ok := defaultColumnName(c.expr); ok {
 			c.text = r
 		} else {
 			p.unexpected("AS and the name of the column")
@@ -490,8 +492,8 @@ func (p *parser) columns(s *statement) {
 	}
 }
 
-// lastName derives the name of a column that has no alias.
-func lastName(e ast.Expr) (string, bool) {
+// defaultColumnName derives the name of a column that has no alias.
+func defaultColumnName(e ast.Expr) (string, bool) {
 	switch e := e.(type) {
 	case *ast.Ref:
 		return e.Name, true
@@ -510,12 +512,12 @@ func (p *parser) window() *windowCall {
 	p.expect("(")
 	for p.err == nil && !p.accept(")") {
 		a := argument{at: p.current.at}
-		if p.current.kind == number && units[strings.ToLower(p.tokens[0].text)] > 0 {
+		if p.current.kind == tokenNumber && unitMillis[strings.ToLower(p.tokens[0].text)] > 0 {
 			a.ms, a.months = p.duration()
 		} else {
 			a.expr = p.expr()
 		}
-		if w.args = append(w.args, a); !p.isSign(")") {
+		if w.args = append(w.args, a); !p.isSymbol(")") {
 			p.expect(",")
 		}
 	}
@@ -529,6 +531,7 @@ func (p *parser) window() *windowCall {
 	return w
 }
 
+// conjoin returns a AND b. Either may be nil.
 func conjoin(a, b ast.Expr) ast.Expr {
 	if a == nil {
 		return b

@@ -6,14 +6,14 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// stageRowsField names the field of a match that holds all rows of a stage. Programs access it as name[position].
+// stageRowsField names the field of a match that holds all rows of a stage (one element of a pattern). Programs access it as name[position].
 const stageRowsField = "[]"
 
 // hiddenField is the name of fields that programs cannot refer to.
 const hiddenField = ""
 
-// pattern builds the input of a query that matches a sequence of rows.
-func (r *resolver) pattern(s *statement) {
+// resolvePattern builds the input of a query that matches a sequence of rows.
+func (r *resolver) resolvePattern(s *statement) {
 	p := &Pattern{Every: s.every, Restarts: s.restarts, Adjacent: s.adjacent, Within: s.within}
 	match := &Stream{Name: "the pattern", at: s.from.at}
 	for i, st := range s.stages {
@@ -24,7 +24,7 @@ func (r *resolver) pattern(s *statement) {
 		if match.hasStage(st.text) {
 			r.fail(st.from.at, "two rows of the pattern are called "+st.text, "give each a name: "+st.text+strconv.Itoa(i+1)+"="+st.from.text)
 		}
-		p.Stages = append(p.Stages, Stage{Name: st.text, From: from, First: len(match.Fields), Absent: st.absent, Min: st.minRows, Max: st.maxRows, Pair: st.pair, Never: st.negated && st.absent == 0})
+		p.Stages = append(p.Stages, Stage{Name: st.text, From: from, First: len(match.Fields), Absent: st.absentMillis, Min: st.minRows, Max: st.maxRows, Pair: st.pair, Never: st.negated && st.absentMillis == 0})
 		for _, f := range from.Fields {
 			match.Fields = append(match.Fields, Field{f.Name, f.Type, st.text})
 		}
@@ -35,13 +35,13 @@ func (r *resolver) pattern(s *statement) {
 	for i := range s.stages {
 		p.checkStage(r, s, i)
 	}
-	match.number()
+	match.initRowVariables()
 	r.query.From, r.query.Pattern = match, p
 	for i := range p.Stages {
-		resolved, written := &p.Stages[i], &s.stages[i]
+		resolved, parsed := &p.Stages[i], &s.stages[i]
 		r.stage = resolved.Name
-		resolved.Filter = condition(r.plain(written.filter))
-		r.checkReferences(i, written.filter)
+		resolved.Filter = condition(r.inputExpr(parsed.filter))
+		r.checkReferences(i, parsed.filter)
 		if r.err != nil {
 			return
 		}
@@ -76,7 +76,7 @@ func (p *Pattern) checkStage(r *resolver, s *statement, i int) {
 
 func (s *Stream) hasStage(name string) bool {
 	for _, f := range s.Fields {
-		if f.owner == name {
+		if f.qualifier == name {
 			return true
 		}
 	}
@@ -125,8 +125,8 @@ func (s *Stage) findJoinKey(match *Stream, e ast.Expr) {
 	}
 }
 
-// position resolves name[position].field, where the name is that of a stage with several rows.
-func (r *resolver) position(e *ast.Attribute) ast.Expr {
+// resolveIndexedRow resolves name[position].field, where the name is that of a stage with several rows.
+func (r *resolver) resolveIndexedRow(e *ast.Attribute) ast.Expr {
 	index, ok := e.Of.(*ast.Index)
 	if !ok {
 		return nil
@@ -136,17 +136,17 @@ func (r *resolver) position(e *ast.Attribute) ast.Expr {
 		return nil
 	}
 	from := r.query.From
-	rowsField := from.fieldOf(owner.Name, stageRowsField)
+	rowsField := from.stageFieldIndex(owner.Name, stageRowsField)
 	switch {
 	case rowsField < 0:
 		r.fail(e.Pos.Offset, owner.Name+" is one row", "write "+owner.Name+"."+e.Name+", or "+owner.Name+"=stream<2:5> for several rows")
-	case from.fieldOf(owner.Name, e.Name) < 0:
-		r.fail(e.Pos.Offset, owner.Name+" has no field "+shortened(e.Name), "it has "+names(from.fieldsOf(owner.Name)))
+	case from.stageFieldIndex(owner.Name, e.Name) < 0:
+		r.fail(e.Pos.Offset, owner.Name+" has no field "+abbreviate(e.Name), "it has "+formatFieldNames(from.fieldsOf(owner.Name)))
 	case hasReference(index.Index): // locations of earlier versions could not compile it
 		r.fail(e.Pos.Offset, "the position in "+owner.Name+"[...] cannot depend on a field", "write a fixed position, as in "+owner.Name+"[0] or "+owner.Name+"[last]")
 	default:
 		out := &ast.Attribute{Pos: e.Pos, Name: e.Name, Of: &ast.Index{Pos: e.Pos, Of: ref(e.Pos, from.Row[rowsField]), Index: index.Index}}
-		r.callTypes[out] = from.Fields[from.fieldOf(owner.Name, e.Name)].Type.widened()
+		r.callTypes[out] = from.Fields[from.stageFieldIndex(owner.Name, e.Name)].Type.widened()
 		return out
 	}
 	return e
@@ -162,15 +162,15 @@ func hasReference(e ast.Expr) (found bool) {
 	return found
 }
 
-// absentRow resolves name IS NULL, where name stands for a row of a pattern or join. The row counts as absent if all its fields are null.
-func (r *resolver) absentRow(e *ast.Binary) (out ast.Expr) {
+// resolveRowIsNull resolves name IS NULL, where name stands for a row of a pattern or join. The row counts as absent if all its fields are null.
+func (r *resolver) resolveRowIsNull(e *ast.Binary) (out ast.Expr) {
 	owner, isRef := e.L.(*ast.Ref)
 	null, isLiteral := e.R.(*ast.Literal)
-	if !isRef || !isLiteral || !null.Value.IsNull() || owner.Name == hiddenField || r.query.From.field(owner.Name) >= 0 {
+	if !isRef || !isLiteral || !null.Value.IsNull() || owner.Name == hiddenField || r.query.From.fieldIndex(owner.Name) >= 0 {
 		return nil
 	}
 	for i, f := range r.query.From.Fields {
-		if f.owner == owner.Name {
+		if f.qualifier == owner.Name {
 			out = conjoin(out, &ast.Binary{Pos: e.Pos, Op: ast.OpEqual, L: ref(e.Pos, r.query.From.Row[i]), R: null})
 		}
 	}
@@ -186,7 +186,7 @@ func (r *resolver) refersToRow(e ast.Expr) bool {
 	case *ast.Ref:
 		return true
 	case *ast.Binary:
-		return (e.Op == ast.OpEqual || e.Op == ast.OpNotEqual) && r.absentRow(e) != nil
+		return (e.Op == ast.OpEqual || e.Op == ast.OpNotEqual) && r.resolveRowIsNull(e) != nil
 	case *ast.Attribute:
 		owner := e.Of
 		if index, ok := owner.(*ast.Index); ok {

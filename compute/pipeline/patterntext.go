@@ -14,13 +14,13 @@ const (
 	maxStageRows = 1000 // rows of one stage
 )
 
-// stage is one stage of a pattern as it was written.
+// stage is one parsed element of a row pattern, such as a=s in a=s -> b=s.
 type stage struct {
 	name             // the name that the program gives the row
 	from             name
 	filter           ast.Expr
 	negated          bool
-	absent           int64 // the milliseconds of NOT ... FOR
+	absentMillis     int64 // the milliseconds of NOT ... FOR
 	minRows, maxRows int   // both are 0 for exactly one row
 	pair             PairKind
 }
@@ -35,14 +35,14 @@ func (p *parser) fromClause(s *statement) {
 	if bracket && p.accept(")") {
 		bracket = false
 	}
-	if !s.every && first.plain() && !p.follows() {
+	if !s.every && first.isBareStream() && !p.atStageSeparator() {
 		return
 	}
 	s.filters = nil
 	p.stages(s, first)
 	if bracket {
 		p.expect(")")
-		if s.every, s.restarts = false, true; p.follows() {
+		if s.every, s.restarts = false, true; p.atStageSeparator() {
 			p.fail(p.current.at, "unexpected "+p.current.String()+" after EVERY (...)", "put the first row alone into the brackets, or the whole pattern")
 		}
 	}
@@ -54,21 +54,21 @@ func (p *parser) fromClause(s *statement) {
 	}
 }
 
-// follows reports whether another stage of a pattern follows.
-func (p *parser) follows() bool {
-	return p.isSign("->") || p.isSign(",") || p.current.is("AND") || p.current.is("OR")
+// atStageSeparator reports whether another stage of a pattern follows.
+func (p *parser) atStageSeparator() bool {
+	return p.isSymbol("->") || p.isSymbol(",") || p.current.is("AND") || p.current.is("OR")
 }
 
-// plain reports whether the stage can be a stream that is read without a pattern.
-func (s *stage) plain() bool { return s.text == "" && !s.negated && s.maxRows == 0 }
+// isBareStream reports whether the stage has no name, NOT or repetition, and so could be an ordinary input.
+func (s *stage) isBareStream() bool { return s.text == "" && !s.negated && s.maxRows == 0 }
 
 // stages reads the stages of a pattern after the first one.
 func (p *parser) stages(s *statement, first stage) {
 	s.stages = []stage{first}
-	for separator := ""; p.err == nil && p.follows(); {
+	for separator := ""; p.err == nil && p.atStageSeparator(); {
 		last, sign := &s.stages[len(s.stages)-1], p.current
 		switch {
-		case sign.kind == word:
+		case sign.kind == tokenWord:
 			if last.pair = PairKind(strings.ToUpper(sign.text)); len(s.stages) > 1 && s.stages[len(s.stages)-2].pair != "" {
 				p.fail(sign.at, "a third row with AND or OR", "write a query for each of the cases")
 			}
@@ -99,7 +99,7 @@ func (p *parser) stage() (s stage) {
 	}
 	if s.negated {
 		if p.acceptKeyword("FOR") {
-			s.absent = p.expectDuration()
+			s.absentMillis = p.expectDuration()
 		}
 		return s
 	}
@@ -110,7 +110,7 @@ func (p *parser) stage() (s stage) {
 		s.maxRows = maxStageRows
 	case p.accept("?"):
 		s.maxRows = 1
-	case p.isSign("<"):
+	case p.isSymbol("<"):
 		p.repetition(&s)
 	}
 	return s
@@ -122,7 +122,7 @@ func (p *parser) repetition(s *stage) {
 	p.next()
 	read := func(fallback int) int {
 		n, err := strconv.Atoi(p.current.text)
-		if p.current.kind != number || err != nil {
+		if p.current.kind != tokenNumber || err != nil {
 			return fallback
 		}
 		p.next()

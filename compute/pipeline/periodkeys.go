@@ -27,7 +27,8 @@ func PeriodPrefix(ms value.Value) string {
 	return time.UnixMilli(int64(ms.Float64())).UTC().Format(periodLayout)
 }
 
-// GroupPrefix returns what follows the PeriodPrefix in the keys of groups with these leading GROUP BY values. The hashes of others can collide with it.
+// GroupPrefix returns what follows the PeriodPrefix in the keys of groups with these leading GROUP BY values. It is a short
+// hash, so other groups can share it.
 func GroupPrefix(values []value.Value) (prefix string) {
 	for _, v := range values[:min(len(values), maxShortHashes)] {
 		prefix += hashOf(v, shortHashBytes)
@@ -35,7 +36,7 @@ func GroupPrefix(values []value.Value) (prefix string) {
 	return prefix
 }
 
-// hashOf is the same for equal values, such as 7 and 7.0.
+// hashOf returns a truncated hash of v in hexadecimal. Equal values, such as 7 and 7.0, have the same hash.
 func hashOf(v value.Value, bytes int) string {
 	sum := sha256.Sum256(value.AppendStableKey(nil, v))
 	return hex.EncodeToString(sum[:bytes])
@@ -43,7 +44,7 @@ func hashOf(v value.Value, bytes int) string {
 
 var errNoPeriod = errors.New("the value after AGGREGATE BY is not a time: give Unix milliseconds, or a text such as '2026-01-31 08:00:00'")
 
-// periodKey takes the start of a period and the values of a group.
+// periodKey returns the document key for the start of a period (args[0]) and the GROUP BY values (args[1]).
 func periodKey(c *fn.Context, args []value.Value) value.Value {
 	if args[0].IsNull() {
 		c.Fail(errNoPeriod)

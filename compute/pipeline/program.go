@@ -19,7 +19,7 @@ type Program struct {
 	Streams           []*Stream
 	Queries           []*Query // in the order in which rows pass them
 
-	Language    int   // 1 or 2
+	Language    int   // the version of the pipeline language: 1 or 2
 	Idle        int64 // the milliseconds after which a drained input is idle, or NeverIdle
 	Provisional int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
 	LocalState  bool  // the state of the placement ByOrigin is not replicated
@@ -36,7 +36,7 @@ type Program struct {
 // NeverIdle is the Idle of a program whose inputs hold back the watermark until their next event.
 const NeverIdle = -1
 
-// NeedsCells reports whether the program uses anything that versions without state tables cannot read.
+// NeedsCells reports whether the program uses anything that releases without state tables (feature.Cells) cannot read.
 func (p *Program) NeedsCells() bool { return p.extended || p.UsesConnectors() }
 
 // CheckNew returns an error if the program has a clause without effect. Such a program must not be deployed or run.
@@ -77,9 +77,9 @@ const (
 
 // Field is a field of a stream.
 type Field struct {
-	Name  string
-	Type  Type   // empty if no statement declares the stream
-	owner string // the stage of a pattern, or the side of a join
+	Name      string
+	Type      Type   // empty if no statement declares the stream
+	qualifier string // the name of the pattern stage or join side that the field belongs to
 }
 
 // Stream is a stream or table that a program declares, or that a query writes without a declaration.
@@ -99,7 +99,7 @@ type Stream struct {
 	Time          int      // the field that has the time of events, -1 for none
 
 	Aggregated   bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
-	Connector    *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
+	Connector    *Connector // set for Kafka sources and sinks, and for the sinks and sources of calls with replies; otherwise nil
 	streamOption string     // an option already applied with its meaning for ordinary streams; a later connector type is then an error
 
 	// Faults receives the rows of this stream on which a query fails, with the message as a last field, _error. If it is nil,
@@ -122,7 +122,7 @@ type Stream struct {
 	initialPosition  string      // "earliest" or "latest"; empty without the option
 	topicName        string      // the name in the option topic.field
 	topicFilter      []string    // the levels of the option topic; nil for the whole stream
-	window           *windowCall // of CREATE WINDOW
+	window           *windowCall // the window of a CREATE WINDOW stream
 }
 
 // Trigger generates rows on a schedule.
@@ -157,19 +157,19 @@ func (s *Stream) LookupFields() []string { return s.lookupFields }
 
 // Query is INSERT INTO ... SELECT, UPDATE or DELETE.
 type Query struct {
-	From, Into *Stream     // for a pattern, From is a synthetic stream with one row per match
-	Pattern    *Pattern    // nil for none
-	Join       *Join       // nil for none; otherwise From has the fields of both sides
-	StreamJoin *StreamJoin // nil for none
-	Each       *Each       // nil for none; otherwise From has the element as well
-	Parts      []Part      // inside PARTITION WITH, one for each stream that the query reads
-	Filter     ast.Expr    // over a row of From; nil for none
-	Window     *Window     // nil when each row gives one row
-	Select     []Column    // one for each field of Into, over a row of From, or over one of the window
-	Having     ast.Expr    // over the same row as Select; nil for none
-	Rate       *Rate       // nil when rows are emitted at once
-	Change     Change      // what rows do to a table
-	Ordered    bool        // its running or sliding window needs rows in the order of their times, in either language
+	From, Into *Stream        // for a pattern, From is a synthetic stream with one row per match
+	Pattern    *Pattern       // nil for none
+	Join       *Join          // nil for none; otherwise From has the fields of both sides
+	StreamJoin *StreamJoin    // nil for none
+	Each       *Each          // nil for none; otherwise From has the element as well
+	Parts      []PartitionKey // inside PARTITION WITH, one for each stream that the query reads
+	Filter     ast.Expr       // over a row of From; nil for none
+	Window     *Window        // nil when each row gives one row
+	Select     []Column       // one for each field of Into, over a row of From, or over one of the window
+	Having     ast.Expr       // over the same row as Select; nil for none
+	Rate       *Rate          // nil when rows are emitted at once
+	Change     Change         // what rows do to a table
+	Ordered    bool           // its running or sliding window needs rows in the order of their times, in either language
 }
 
 // Change is what a row does to a table.
@@ -182,8 +182,8 @@ const (
 	Remove               // the document with the row's _key is removed
 )
 
-// Part computes the key of PARTITION WITH for the rows of a stream. A row whose key is null is dropped.
-type Part struct {
+// PartitionKey computes the key of PARTITION WITH for the rows of a stream. A row whose key is null is dropped.
+type PartitionKey struct {
 	Stream *Stream
 	Key    ast.Expr // nil for a stream within PARTITION WITH, whose rows keep their key
 }
@@ -320,8 +320,8 @@ const (
 	AllEvents                   // both
 )
 
-// OwnValue is the Kind of an AggregateCall that gives the value of the row that arrives or leaves. Only windows that emit
-// expired events have it.
+// OwnValue is the Kind of a pseudo-aggregate that yields its argument for the one row that is entering or leaving the window.
+// Only windows that emit expired events have it.
 const OwnValue = "own"
 
 // AggregateCall is an aggregate over the rows of a group.

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// pseudonymForms has the kinds of pii:fake. ^ stands for a capitalized syllable, ~ for another syllable, and # for a digit.
-var pseudonymForms = map[string]string{
+// pseudonymTemplates maps each kind of pii:fake to a template. ^ stands for a capitalized syllable, ~ for a lower-case one, and # for a digit.
+var pseudonymTemplates = map[string]string{
 	"NAME_FIRSTNAME": "^~~", "NAME_LASTNAME": "^~~n", "NAME_FULLNAME": "^~ ^~~n", "NAME_TITLE": "Head of ^~~", "COMPANY_NAME": "^~~ Ltd",
 	"ADDRESS_CITY": "^~~ton", "ADDRESS_STATE": "^~~shire", "ADDRESS_COUNTRY": "^~~land", "ADDRESS_ZIPCODE": "#####",
 	"ADDRESS_STREETADDRESS": "1## ^~ Street", "ADDRESS_FULLADDRESS": "1## ^~ Street, ##### ^~ton",
@@ -20,14 +20,14 @@ var pseudonymForms = map[string]string{
 	"PHONENUMBER_PHONENUMBER": "555-###-####", "ID_SSN": "000-##-####",
 }
 
-// pseudonym invents a text of a kind from a hash of a value.
+// pseudonym derives a fake string from the hash of args[0], using the template of the kind args[1].
 func pseudonym(_ *fn.Context, args []value.Value) value.Value {
 	const consonants, vowels = "bdfgklmnprstv", "aeiou"
 	kind := strings.ToUpper(args[1].Str())
 	hash := sha256.Sum256(value.AppendJSON([]byte(kind), args[0]))
 	choices := hash[:]
 	var out []byte
-	for _, c := range []byte(pseudonymForms[kind]) {
+	for _, c := range []byte(pseudonymTemplates[kind]) {
 		switch n := int(choices[0]); c {
 		case '#':
 			out, choices = append(out, byte('0'+n%10)), choices[1:]
@@ -46,8 +46,8 @@ func pseudonym(_ *fn.Context, args []value.Value) value.Value {
 
 // checkPseudonym checks the arguments of pii:fake.
 func (c *checker) checkPseudonym(offset int, args []ast.Expr) {
-	if kind, _ := stringLiteral(args[1]); pseudonymForms[strings.ToUpper(kind)] == "" {
-		c.fail(offset, "pii:fake() has no such kind", "write one of "+shortenedList(slices.Sorted(maps.Keys(pseudonymForms))))
+	if kind, _ := stringLiteral(args[1]); pseudonymTemplates[strings.ToUpper(kind)] == "" {
+		c.fail(offset, "pii:fake() has no such kind", "write one of "+shortenedList(slices.Sorted(maps.Keys(pseudonymTemplates))))
 	}
 	if len(args) == 2 || Text(args[2]) != "true" {
 		c.warn("pii:fake() derives its result from the value, so a reader can confirm a guess of the value: add a secret text to it with str:concat(), or pass true for random results")

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// These tables say what to write in place of the parts of the reference system's language that are refused. A test
-// requires each hint in docs/compat.md.
+// These tables hold hints for the parts of the reference system's language that are not supported. A test checks that
+// docs/compat.md contains each hint.
 
 const (
 	mappingHint      = "leave it out: declare the fields of the JSON messages, and reshape them in a query"
@@ -24,9 +24,9 @@ const (
 	plainWindowHint  = "write a window of a time or of a number of rows, such as SLIDING_TIME(1 min) or TUMBLING_LENGTH(10)"
 )
 
-var refusedAnnotations = map[string]string{"primarykey": "the key of a document is its field _key: write _key STRING", "index": makeIndex}
+var refusedAnnotations = map[string]string{"primarykey": "the key of a document is its field _key: write _key STRING", "index": createIndexHint}
 
-// refusedTypes has types of sources and sinks.
+// refusedTypes maps unsupported source and sink types to hints.
 var refusedTypes = map[string]string{
 	"tcp": bridgeHint, "sse": bridgeHint, "jms": bridgeHint, "s3": bridgeHint, "googlepubsub": bridgeHint, "prometheus": bridgeHint, "kafkamultidc": bridgeHint,
 	"http-service": serviceHint, "http-service-response": serviceHint,
@@ -41,7 +41,7 @@ var refusedWindows = map[string]string{
 	"delay": "delay the stream in a query of its own, and join its result",
 }
 
-// refusedFunctions has functions, and whole families with their colon.
+// refusedFunctions maps unsupported functions to hints. A key that ends in a colon covers a whole namespace.
 var refusedFunctions = map[string]string{
 	"cache:": cacheHint, "memcache:": cacheHint,
 	"js:": scriptHint, "sentiment:": scriptHint, "pol2cart": scriptHint, "json:setelement": scriptHint, "map:combinebykey": scriptHint,
@@ -56,8 +56,8 @@ var refusedFunctions = map[string]string{
 	"log":          "write the rows to a sink of the type 'log', or math:log() for a logarithm",
 }
 
-// refusedFunction returns the hint for a function of the reference system, or the empty text.
-func refusedFunction(name string) string {
+// refusedFunctionHint returns the hint for a function of the reference system, or the empty text.
+func refusedFunctionHint(name string) string {
 	name = strings.ToLower(name)
 	return cmp.Or(refusedFunctions[name], refusedFunctions[name[:strings.IndexByte(name, ':')+1]])
 }

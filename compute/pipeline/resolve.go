@@ -16,8 +16,8 @@ type resolver struct {
 	stage string // the pattern stage or join side whose fields need no qualifier
 }
 
-// plain resolves an expression over a row of the input.
-func (r *resolver) plain(e ast.Expr) ast.Expr {
+// inputExpr resolves an expression over a row of the input.
+func (r *resolver) inputExpr(e ast.Expr) ast.Expr {
 	return r.walk(e, func(e ast.Expr) (ast.Expr, bool) {
 		if call, ok := e.(*ast.Call); ok {
 			if _, aggregate := aggregateTable[strings.ToLower(call.Name)]; aggregate {
@@ -31,16 +31,16 @@ func (r *resolver) plain(e ast.Expr) ast.Expr {
 	})
 }
 
-// result resolves an expression in the scope of SELECT: a row of the input, or the result row of a group.
-func (r *resolver) result(e ast.Expr) ast.Expr {
+// resultExpr resolves an expression in the scope of SELECT: a row of the input, or the result row of a group.
+func (r *resolver) resultExpr(e ast.Expr) ast.Expr {
 	if r.query.Window == nil {
-		return r.plain(e)
+		return r.inputExpr(e)
 	}
-	return r.walk(e, r.grouped)
+	return r.walk(e, r.groupExpr)
 }
 
-// grouped resolves an expression that is a key or an aggregate of the group.
-func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
+// groupExpr resolves an expression that is a key or an aggregate of the group.
+func (r *resolver) groupExpr(e ast.Expr) (ast.Expr, bool) {
 	w := r.query.Window
 	if call, ok := e.(*ast.Call); ok {
 		kind := strings.ToLower(call.Name)
@@ -50,14 +50,14 @@ func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
 		}
 		if aggregate {
 			if len(call.Args) != t.args && (kind != "count" || len(call.Args) > 1) && (t.defaultArgument == "" || len(call.Args) != 1) {
-				r.fail(call.Pos.Offset, call.Name+"() has the wrong number of arguments", "write "+t.form)
+				r.fail(call.Pos.Offset, call.Name+"() has the wrong number of arguments", "write "+t.signature)
 				return e, true
 			}
 			accumulated := AggregateCall{Kind: cmp.Or(t.kind, kind)}
 			if len(call.Args) > 0 {
-				accumulated.Arg = r.plain(call.Args[0])
+				accumulated.Arg = r.inputExpr(call.Args[0])
 			}
-			return t.result(call.Pos, r.aggregateVariable(call.Pos, accumulated), call.Args, r.result), true
+			return t.result(call.Pos, r.aggregateVariable(call.Pos, accumulated), call.Args, r.resultExpr), true
 		}
 		switch kind {
 		case "windowstart":
@@ -72,7 +72,7 @@ func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
 	if call, ok := e.(*ast.Call); ok && len(call.Args) == 0 {
 		return nil, false
 	}
-	if overInput := r.tryPlain(e); overInput != nil {
+	if overInput := r.tryInputExpr(e); overInput != nil {
 		for i, key := range w.Keys {
 			if sameText(overInput, key) {
 				return ref(e.At(), w.Row[i]), true
@@ -84,16 +84,16 @@ func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
 		if w.Events != CurrentEvents {
 			kind = OwnValue
 		}
-		return r.aggregateVariable(e.At(), AggregateCall{Kind: kind, Arg: r.plain(e)}), true
+		return r.aggregateVariable(e.At(), AggregateCall{Kind: kind, Arg: r.inputExpr(e)}), true
 	}
 	return nil, false
 }
 
-// tryPlain resolves an expression over a row of the input, or returns nil when it refers to anything else.
-func (r *resolver) tryPlain(e ast.Expr) ast.Expr {
+// tryInputExpr resolves an expression over a row of the input, or returns nil when it refers to anything else.
+func (r *resolver) tryInputExpr(e ast.Expr) ast.Expr {
 	c := *r.checker
 	c.err, c.callTypes = nil, map[ast.Expr]Type{}
-	out := (&resolver{checker: &c, query: r.query}).plain(e)
+	out := (&resolver{checker: &c, query: r.query}).inputExpr(e)
 	if c.err != nil {
 		return nil
 	}
@@ -114,8 +114,8 @@ func (r *resolver) aggregateVariable(pos ast.Pos, t AggregateCall) ast.Expr {
 	return ref(pos, w.Row[len(w.Row)-1])
 }
 
-// withColumns resolves an expression that can name columns of the result.
-func (r *resolver) withColumns(e ast.Expr) ast.Expr {
+// havingExpr resolves an expression that can name columns of the result.
+func (r *resolver) havingExpr(e ast.Expr) ast.Expr {
 	return r.walk(e, func(e ast.Expr) (ast.Expr, bool) {
 		if x, ok := e.(*ast.Ref); ok {
 			for _, column := range r.query.Select {
@@ -125,19 +125,19 @@ func (r *resolver) withColumns(e ast.Expr) ast.Expr {
 			}
 		}
 		if r.query.Window != nil {
-			return r.grouped(e)
+			return r.groupExpr(e)
 		}
 		return nil, false
 	})
 }
 
-// where resolves WHERE in a query with a window. The condition filters input rows, or result rows if it refers to results.
-func (r *resolver) where(s *statement) {
-	if filter := r.tryPlain(s.where); filter != nil {
+// resolveWhere resolves WHERE in a query with a window. The condition filters input rows, or result rows if it refers to results.
+func (r *resolver) resolveWhere(s *statement) {
+	if filter := r.tryInputExpr(s.where); filter != nil {
 		r.query.Filter = conjoin(r.query.Filter, condition(filter))
 		return
 	}
-	r.query.Having = condition(r.withColumns(s.where))
+	r.query.Having = condition(r.havingExpr(s.where))
 }
 
 // walk resolves an expression from its root. special resolves the nodes that it knows; the rest are fields of the input and functions.
@@ -151,20 +151,20 @@ func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast
 	resolve := func(e ast.Expr) ast.Expr { return r.walk(e, special) }
 	switch e := e.(type) {
 	case *ast.Ref:
-		return r.field(e)
+		return r.resolveField(e)
 	case *ast.Index:
 		return &ast.Index{Pos: e.Pos, Of: resolve(e.Of), Index: resolve(e.Index)}
 	case *ast.Attribute:
-		if row := r.position(e); row != nil {
+		if row := r.resolveIndexedRow(e); row != nil {
 			return row
 		}
 		if owner, ok := e.Of.(*ast.Ref); ok {
-			if i := r.query.From.fieldOf(owner.Name, e.Name); i >= 0 { // readings.temperature
+			if i := r.query.From.stageFieldIndex(owner.Name, e.Name); i >= 0 { // readings.temperature
 				return ref(e.Pos, r.query.From.Row[i])
 			}
-			if owner.Name != "" && r.query.From.field(owner.Name) < 0 {
+			if owner.Name != "" && r.query.From.fieldIndex(owner.Name) < 0 {
 				if fields := r.query.From.fieldsOf(owner.Name); len(fields) > 0 {
-					r.fail(e.Pos.Offset, owner.Name+" has no field "+shortened(e.Name), didYouMean(e.Name, fieldNames(fields), "it has "+names(fields)))
+					r.fail(e.Pos.Offset, owner.Name+" has no field "+abbreviate(e.Name), didYouMean(e.Name, fieldNames(fields), "it has "+formatFieldNames(fields)))
 					return e
 				}
 			}
@@ -177,7 +177,7 @@ func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast
 		return &ast.Unary{Pos: e.Pos, Op: e.Op, X: resolve(e.X)}
 	case *ast.Binary:
 		if e.Op == ast.OpEqual || e.Op == ast.OpNotEqual {
-			if row := r.absentRow(e); row != nil {
+			if row := r.resolveRowIsNull(e); row != nil {
 				return row
 			}
 		}
@@ -195,43 +195,43 @@ func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast
 		for i := range args {
 			args[i] = resolve(e.Args[i])
 		}
-		return r.call(e, args)
+		return r.expandCall(e, args)
 	}
 	return e
 }
 
-// field finds a field of the input by its name alone.
-func (r *resolver) field(e *ast.Ref) ast.Expr {
+// resolveField finds a field of the input by its name alone.
+func (r *resolver) resolveField(e *ast.Ref) ast.Expr {
 	from := r.query.From
-	i := from.fieldOf(r.stage, e.Name)
+	i := from.stageFieldIndex(r.stage, e.Name)
 	if r.stage == "" || i < 0 {
-		i = from.field(e.Name)
+		i = from.fieldIndex(e.Name)
 		if i >= 0 && slices.ContainsFunc(from.Fields[i+1:], func(f Field) bool { return f.Name == e.Name }) {
-			r.fail(e.Pos.Offset, "several rows of the pattern have a field "+shortened(e.Name), "write which one: "+from.Fields[i].owner+"."+e.Name)
+			r.fail(e.Pos.Offset, "several rows of the pattern have a field "+abbreviate(e.Name), "write which one: "+from.Fields[i].qualifier+"."+e.Name)
 		}
 	}
 	if i < 0 {
-		hint := didYouMean(e.Name, fieldNames(from.Fields), "it has "+names(from.Fields))
+		hint := didYouMean(e.Name, fieldNames(from.Fields), "it has "+formatFieldNames(from.Fields))
 		if t := r.stream(e.Name); t != nil && t.Table {
 			hint = "to look for documents of a table, write JOIN " + e.Name + " ON ..."
 		}
-		r.fail(e.Pos.Offset, from.Name+" has no field "+shortened(e.Name), hint)
+		r.fail(e.Pos.Offset, from.Name+" has no field "+abbreviate(e.Name), hint)
 		return e
 	}
 	return ref(e.Pos, from.Row[i])
 }
 
-// call replaces a call by the expansion of its function.
-func (r *resolver) call(e *ast.Call, args []ast.Expr) ast.Expr {
+// expandCall replaces a call by the expansion of its function.
+func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 	if strings.EqualFold(e.Name, "eventTimestamp") && len(args) == 0 {
 		return ref(e.Pos, r.query.From.EventTime)
 	}
-	if i := r.script(e.Name); i >= 0 {
+	if i := r.scriptIndex(e.Name); i >= 0 {
 		out := r.Scripts[i].call(e.Pos, args)
 		r.callTypes[out] = r.Scripts[i].Returns.widened()
 		return out
 	}
-	f := r.function(e)
+	f := r.lookupFunction(e)
 	if f == nil || r.err != nil {
 		return e
 	}
@@ -251,14 +251,14 @@ func (r *resolver) call(e *ast.Call, args []ast.Expr) ast.Expr {
 	case f.Definition == convertDefinition && r.resultType(f, args) == Object:
 		return args[0]
 	case f.Params == "json, path" && r.typeOf(args[0]) == String:
-		r.differs(parsesJSON)
+		r.recordDifference(parsesJSON)
 		args[0] = callOf(e.Pos, "JSON_PARSE", args[0])
 	}
 	// An expansion can repeat its arguments, so nested calls grow exponentially. Null guards do not count towards
 	// maxExprNodes, because stored programs were checked without them.
 	out := f.apply(e.Pos, args)
-	if exceeds(out, maxGuardedNodes) || exceeds(withoutGuards(out), maxExprNodes) {
-		r.fail(e.Pos.Offset, fmt.Sprintf(tooLong, maxExprNodes)+" with what "+f.call()+"() stands for", "compute a part of it in a query before")
+	if exceedsNodes(out, maxGuardedNodes) || exceedsNodes(withoutGuards(out), maxExprNodes) {
+		r.fail(e.Pos.Offset, fmt.Sprintf(tooManyNodesFormat, maxExprNodes)+" with what "+f.qualifiedName()+"() stands for", "compute a part of it in a query before")
 	}
 	if r.Language == 2 {
 		r.callTypes[out] = r.resultType(f, args)
@@ -266,8 +266,8 @@ func (r *resolver) call(e *ast.Call, args []ast.Expr) ast.Expr {
 	return out
 }
 
-// exceeds reports whether an expression has more nodes than the limit.
-func exceeds(e ast.Expr, limit int) bool {
+// exceedsNodes reports whether an expression has more nodes than the limit.
+func exceedsNodes(e ast.Expr, limit int) bool {
 	nodes := 0
 	ast.Walk(e, func(ast.Expr) bool { nodes++; return nodes <= limit })
 	return nodes > limit

@@ -21,25 +21,25 @@ func (c *checker) readScript(p *parser) {
 	if returns == "" {
 		p.unexpected("the type of the result: STRING, INT, LONG, DOUBLE, FLOAT, BOOL or OBJECT")
 	}
-	if p.next(); p.current.kind != code {
+	if p.next(); p.current.kind != tokenScript {
 		p.unexpected("{ and the code")
 	}
 	lower := strings.ToLower(n.text)
-	if _, isAggregate := aggregateTable[lower]; isAggregate || find(n.text, 0) != nil || c.script(n.text) >= 0 || lower == "eventtimestamp" || lower == "windowstart" || !plainName.MatchString(n.text) {
-		p.fail(n.at, "a function cannot be called "+shortened(n.text), "give it a name of its own, of letters, digits and _")
+	if _, isAggregate := aggregateTable[lower]; isAggregate || findFunction(n.text, 0) != nil || c.scriptIndex(n.text) >= 0 || lower == "eventtimestamp" || lower == "windowstart" || !identifierRegexp.MatchString(n.text) {
+		p.fail(n.at, "a function cannot be called "+abbreviate(n.text), "give it a name of its own, of letters, digits and _")
 	}
 	c.Scripts, c.extended = append(c.Scripts, Script{Name: n.text, Body: p.current.text, Returns: returns}), true
 	p.next()
 }
 
-// script returns the index of a function in Scripts, or -1.
-func (p *Program) script(name string) int {
+// scriptIndex returns the index of a function in Scripts, or -1.
+func (p *Program) scriptIndex(name string) int {
 	return slices.IndexFunc(p.Scripts, func(s Script) bool { return s.Name == name })
 }
 
 // call returns the expression that calls the function and casts its result.
 func (s *Script) call(pos ast.Pos, args []ast.Expr) ast.Expr {
-	out := callOf(pos, scriptCall, append([]ast.Expr{textOf(pos, s.Name)}, args...)...)
+	out := callOf(pos, scriptCall, append([]ast.Expr{stringExpr(pos, s.Name)}, args...)...)
 	if s.Returns == Object {
 		return out
 	}
@@ -66,7 +66,7 @@ func scriptBody(src string, begin int) (token, *parse.Error) {
 			depth++
 		case '}':
 			if depth--; depth == 0 {
-				return token{kind: code, text: src[begin+1 : i], at: begin, end: i + 1}, nil
+				return token{kind: tokenScript, text: src[begin+1 : i], at: begin, end: i + 1}, nil
 			}
 		case '"', '\'', '`':
 			length = len(scriptString.FindString(src[i:]))

@@ -53,9 +53,10 @@ func optionNames() (out []string) {
 
 func knownOptions() string { return "known are " + strings.Join(optionNames(), ", ") }
 
-// sinkOption applies an option that only some streams have. known reports whether the option is one of those.
-func (s *Stream) sinkOption(option, setting string) (hint string, known bool) {
-	if hint, known := s.connectorOption(option, setting); known {
+// applySinkOption applies an option that only some streams have, mostly sinks. known reports whether the option is one of
+// those. hint is empty on success, and otherwise says what to write instead.
+func (s *Stream) applySinkOption(option, setting string) (hint string, known bool) {
+	if hint, known := s.applyConnectorOption(option, setting); known {
 		return hint, true
 	}
 	requireKind := func(kind SinkKind) string {
@@ -138,16 +139,17 @@ func checkAddress(text string) string {
 	return ""
 }
 
-// missingSinkOption names the option that a sink's declaration lacks.
-func (s *Stream) missingSinkOption() string {
-	if hint := s.missingConnectorOption(); hint != "" {
+// completeOptions validates a declaration's options once its fields are known, and sets Key and Time. It returns a hint for a
+// missing or invalid option, or "".
+func (s *Stream) completeOptions() string {
+	if hint := s.completeConnector(); hint != "" {
 		return hint
 	}
 	switch {
 	case s.Sink.Kind == ToHTTP && s.Sink.Target == "":
 		return "write publisher.url = 'https://example.org/alarms'"
-	case s.Sink.KeyField != "" && s.field(s.Sink.KeyField) < 0:
-		return "the idempotency key is a field: " + names(s.Fields)
+	case s.Sink.KeyField != "" && s.fieldIndex(s.Sink.KeyField) < 0:
+		return "the idempotency key is a field: " + formatFieldNames(s.Fields)
 	case s.Sink.Kind == ToQuery && s.Sink.Target == "":
 		return "write query.worker.name = 'name'"
 	case s.Sink.Kind == ToMQTT && s.Sink.Target == "":
@@ -157,13 +159,13 @@ func (s *Stream) missingSinkOption() string {
 		s.Sink = Sink{} // an MQTT source is an ordinary stream
 	}
 	if s.Key = -1; s.keyName != "" {
-		if s.Key = s.field(s.keyName); s.Key < 0 {
-			return "the key is a field: " + names(s.Fields)
+		if s.Key = s.fieldIndex(s.keyName); s.Key < 0 {
+			return "the key is a field: " + formatFieldNames(s.Fields)
 		}
 	}
 	if s.Time = -1; s.timeName != "" {
-		if s.Time = s.field(s.timeName); s.Time < 0 {
-			return "the time is a field: " + names(s.Fields)
+		if s.Time = s.fieldIndex(s.timeName); s.Time < 0 {
+			return "the time is a field: " + formatFieldNames(s.Fields)
 		}
 	}
 	for rest := s.Sink.Target; s.Sink.Kind != ToLog; {
@@ -172,8 +174,8 @@ func (s *Stream) missingSinkOption() string {
 			break
 		}
 		field, after, closed := strings.Cut(after, "}}")
-		if !closed || s.field(field) < 0 {
-			return "{{" + shortened(field) + "}} is not a field: it has " + names(s.Fields)
+		if !closed || s.fieldIndex(field) < 0 {
+			return "{{" + abbreviate(field) + "}} is not a field: it has " + formatFieldNames(s.Fields)
 		}
 		rest = after
 	}

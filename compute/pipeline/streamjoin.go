@@ -22,7 +22,7 @@ func (r *resolver) joinStreams(s *statement) {
 	for i := range m.Sides {
 		from := r.input(inputs[i])
 		m.Sides[i] = Side{From: from, First: len(row.Fields), Outer: j.outer[i]}
-		if r.sideWindow(&m.Sides[i], sideWindows[i]); j.unidirectional[i] {
+		if r.applySideWindow(&m.Sides[i], sideWindows[i]); j.unidirectional[i] {
 			m.Sides[i].Kind = ""
 		}
 		for _, f := range from.Fields {
@@ -32,12 +32,12 @@ func (r *resolver) joinStreams(s *statement) {
 	if m.Sides[0].Kind == "" && m.Sides[1].Kind == "" {
 		r.fail(j.other.at, "neither stream keeps rows for the other one to meet", "write WINDOW SLIDING_TIME(1 min) after one or both of them")
 	}
-	row.number()
+	row.initRowVariables()
 	r.query.From, r.query.StreamJoin = row, m
 	for i, filter := range []ast.Expr{s.filters, j.filter} {
 		side := &m.Sides[i]
 		r.stage = names[i].text
-		side.Filter = condition(r.plain(filter))
+		side.Filter = condition(r.inputExpr(filter))
 		ast.Walk(side.Filter, func(e ast.Expr) bool {
 			if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var != row.EventTime && (x.Var.ID < side.First || x.Var.ID >= side.First+len(side.From.Fields)) {
 				r.fail(filter.At().Offset, "the condition of "+names[i].text+" names a row of the other stream", "write it after ON")
@@ -46,14 +46,14 @@ func (r *resolver) joinStreams(s *statement) {
 		})
 	}
 	r.stage, s.filters = "", nil
-	if m.On = condition(r.plain(j.on)); r.err == nil {
+	if m.On = condition(r.inputExpr(j.on)); r.err == nil {
 		m.findJoinKey(m.On)
 		m.On = row.guardKeys(m.On)
 	}
 }
 
-// sideWindow applies the window of a side.
-func (r *resolver) sideWindow(side *Side, w *windowCall) {
+// applySideWindow applies the window of a side.
+func (r *resolver) applySideWindow(side *Side, w *windowCall) {
 	if w == nil {
 		return
 	}
@@ -93,8 +93,8 @@ func (m *StreamJoin) findJoinKey(e ast.Expr) {
 	}
 }
 
-// streams lists what a query reads.
-func (q *Query) streams() (out []*Stream) {
+// inputs lists what a query reads.
+func (q *Query) inputs() (out []*Stream) {
 	switch {
 	case q.Pattern != nil:
 		for _, s := range q.Pattern.Stages {
@@ -117,19 +117,19 @@ func (q *Query) streams() (out []*Stream) {
 	return out
 }
 
-// parts resolves the keys of PARTITION WITH.
-func (r *resolver) parts(s *statement) {
+// resolvePartitionKeys resolves the keys of PARTITION WITH.
+func (r *resolver) resolvePartitionKeys(s *statement) {
 	if inner := strings.HasPrefix(s.into.text, "#"); inner && (s.part == nil || r.query.Into != nil && r.query.Into.inner != s.part) {
 		r.fail(s.into.at, s.into.text+" is a stream within a partition", "write a name without #")
 	}
 	if s.part == nil {
-		if i := slices.IndexFunc(r.query.streams(), func(s *Stream) bool { return s.inner != nil }); i >= 0 {
-			r.fail(s.at, r.query.streams()[i].Name+" is a stream within a partition", "read it in a query of the partition")
+		if i := slices.IndexFunc(r.query.inputs(), func(s *Stream) bool { return s.inner != nil }); i >= 0 {
+			r.fail(s.at, r.query.inputs()[i].Name+" is a stream within a partition", "read it in a query of the partition")
 		}
 		return
 	}
-	for _, from := range r.query.streams() {
-		part := Part{Stream: from}
+	for _, from := range r.query.inputs() {
+		part := PartitionKey{Stream: from}
 		if from.inner != nil && from.inner != s.part {
 			r.fail(s.at, from.Name+" is a stream within another partition", "write it as a stream without #, or put the queries into one partition")
 		}
@@ -139,7 +139,7 @@ func (r *resolver) parts(s *statement) {
 				r.fail(s.at, "the partition does not say to which part a row of "+from.Name+" belongs", "write PARTITION WITH (field OF "+from.Name+")")
 				return
 			}
-			part.Key = (&resolver{checker: r.checker, query: &Query{From: from}}).plain(s.part.keys[i].key)
+			part.Key = (&resolver{checker: r.checker, query: &Query{From: from}}).inputExpr(s.part.keys[i].key)
 		}
 		r.query.Parts = append(r.query.Parts, part)
 	}

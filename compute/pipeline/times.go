@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// defaultTimeFormat is the form of a computed time for which a program names none.
+// defaultTimeFormat formats a computed time when the program gives no pattern.
 const defaultTimeFormat = "yyyy-MM-dd HH:mm:ss.SSS"
 
 // parseTime returns a time in Unix milliseconds. A text follows the pattern in the second argument, or else ISO 8601.
@@ -52,13 +52,14 @@ func formatTime(c *fn.Context, args []value.Value) value.Value {
 // unitMonths has the units whose length depends on the calendar.
 var unitMonths = map[string]int{"month": 1, "quarter": 3, "year": 12}
 
-// addTime takes a time, a count, a unit and optionally a pattern. A day that the new month lacks becomes its last day.
+// addTime adds a number of units to a time. Its arguments are the time, the count, the unit and an optional pattern. A day that
+// the resulting month lacks is clamped to its last day.
 func addTime(c *fn.Context, args []value.Value) value.Value {
 	ms := parseTime(c, append([]value.Value{args[0]}, args[3:]...))
 	count, unit := math.Trunc(fn.ToNumber(args[1])), strings.ToLower(fn.ToString(args[2]))
 	const maxMonths = 10_000 * 12
 	switch months := float64(unitMonths[strings.TrimSuffix(unit, "s")]); {
-	case ms.IsNull() || math.Abs(count*months) > maxMonths || months == 0 && units[unit] == 0:
+	case ms.IsNull() || math.Abs(count*months) > maxMonths || months == 0 && unitMillis[unit] == 0:
 		return value.Null()
 	case months > 0:
 		from := time.UnixMilli(int64(ms.Float64())).UTC()
@@ -68,7 +69,7 @@ func addTime(c *fn.Context, args []value.Value) value.Value {
 		}
 		ms = value.Int(to.UnixMilli())
 	default:
-		ms = operator.Binary(c, ast.OpAdd, ms, operator.Binary(c, ast.OpMultiply, value.Float(count), value.Int(units[unit])))
+		ms = operator.Binary(c, ast.OpAdd, ms, operator.Binary(c, ast.OpMultiply, value.Float(count), value.Int(unitMillis[unit])))
 	}
 	format := value.String(defaultTimeFormat)
 	if len(args) > 3 {
@@ -79,12 +80,12 @@ func addTime(c *fn.Context, args []value.Value) value.Value {
 	return formatTime(c, []value.Value{ms, format})
 }
 
-// timeParts has the function of C8QL for each unit of time:extract.
+// timeParts maps each unit of time:extract to the C8QL function that extracts it.
 var timeParts = map[string]string{
 	"year": "DATE_YEAR", "quarter": "DATE_QUARTER", "month": "DATE_MONTH", "week": "DATE_ISOWEEK", "day": "DATE_DAY", "hour": "DATE_HOUR", "minute": "DATE_MINUTE", "second": "DATE_SECOND",
 }
 
-// extractTime takes a unit, a time and optionally a pattern, or Unix milliseconds and a unit.
+// extractTime returns one component of a time. Its arguments are a unit, a time and an optional pattern, or Unix milliseconds and a unit.
 func extractTime(c *fn.Context, args []value.Value) value.Value {
 	unit, when := args[0], args[1:]
 	if unit.Kind() == value.KindNumber {
@@ -105,16 +106,16 @@ func (c *checker) checkTimeArguments(f *Function, args []ast.Expr) {
 			c.fail(args[i].At().Offset, "invalid pattern of a time", "use the letters "+datepattern.Letters+", and put other text into single quotes")
 		}
 		if constant && param == "zone" {
-			c.zone(args[i].At().Offset, text)
+			c.loadZone(args[i].At().Offset, text)
 		}
 	}
 }
 
-// zone loads a time zone from the embedded database, so that all locations agree on it.
-func (c *checker) zone(offset int, name string) *time.Location {
+// loadZone loads a time zone from the embedded database, so that all locations agree on it.
+func (c *checker) loadZone(offset int, name string) *time.Location {
 	zone, ok := calendar.ZoneNamed(name)
 	if !ok {
-		c.fail(offset, "unknown time zone "+shortened(name), "write a name such as 'Europe/Berlin'")
+		c.fail(offset, "unknown time zone "+abbreviate(name), "write a name such as 'Europe/Berlin'")
 	}
 	return zone.Location()
 }

@@ -10,20 +10,20 @@ import (
 // Topic selects the messages of a source by their MQTT topics, and fills fields from them. The payload never sets those fields, so a
 // device cannot claim the name of another.
 type Topic struct {
-	levels []string // of the filter, with + in place of each field; nil for all messages
-	fields []int    // the field of each level, -1 for none
-	whole  int      // the field of the whole topic, -1 for none
+	levels     []string // the levels of the topic filter, with + in place of each {{field}}; nil matches all messages
+	fields     []int    // the field of each level, -1 for none
+	topicField int      // the index of the field that receives the whole topic, or -1
 }
 
 // Sets reports whether a field comes from the topic. A nil Topic sets none.
 func (t *Topic) Sets(field int) bool {
-	return t != nil && (field == t.whole || slices.Contains(t.fields, field))
+	return t != nil && (field == t.topicField || slices.Contains(t.fields, field))
 }
 
-// Match reports whether the source wants a topic, and writes the fields that come from it to row.
+// Match reports whether a topic matches the filter, and writes the fields that come from it to row.
 func (t *Topic) Match(topic string, row []value.Value) bool {
-	if t.whole >= 0 {
-		row[t.whole] = value.String(topic)
+	if t.topicField >= 0 {
+		row[t.topicField] = value.String(topic)
 	}
 	more := true
 	for i, want := range t.levels {
@@ -80,12 +80,12 @@ func (s *Stream) resolveTopic() (hint string) {
 	case s.topicFilter != nil && s.topicFilter[0] != s.Target:
 		return "the first level of the topic names the stream: leave out the option stream"
 	}
-	s.Topic = &Topic{whole: -1}
+	s.Topic = &Topic{topicField: -1}
 	field := func(name string) int {
-		i := s.field(name)
+		i := s.fieldIndex(name)
 		switch {
 		case i < 0:
-			hint = shortened(name) + " is not a field: it has " + names(s.Fields)
+			hint = abbreviate(name) + " is not a field: it has " + formatFieldNames(s.Fields)
 		case s.Fields[i].Type != String:
 			hint = name + " comes from the topic: declare it as STRING"
 		case s.Topic.Sets(i):
@@ -94,7 +94,7 @@ func (s *Stream) resolveTopic() (hint string) {
 		return i
 	}
 	if s.topicName != "" {
-		s.Topic.whole = field(s.topicName)
+		s.Topic.topicField = field(s.topicName)
 	}
 	for _, level := range s.topicFilter {
 		i := -1
@@ -120,8 +120,8 @@ func (t *Topic) splitsFields() bool {
 // also refuses the placement ByKey if it would spread one value of a {{field}} over several partitions, each with a partial result.
 func (c *checker) checkTopicSources() {
 	for _, s := range c.Streams {
-		twin := func(other *Stream) bool { return other != s && other.Input && other.Target == s.Target }
-		if s.Input && s.Topic != nil && slices.ContainsFunc(c.Streams, twin) {
+		readsSameStream := func(other *Stream) bool { return other != s && other.Input && other.Target == s.Target }
+		if s.Input && s.Topic != nil && slices.ContainsFunc(c.Streams, readsSameStream) {
 			c.fail(s.at, "two sources read "+s.Target, "declare one source, as in '"+s.Target+"/{{kind}}/#', and tell its rows apart with WHERE")
 		}
 		if s.Input && c.Placement == ByKey && s.Topic.splitsFields() {

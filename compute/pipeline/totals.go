@@ -7,33 +7,33 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// Totals reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time, the
+// OnlyAggregates reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time, the
 // values of GROUP BY, and what is computed from those. groups lists the fields of inputs and tables that these values come from, as "collection.field".
 // Callers use it to enforce data residency policies that let only aggregates leave a region.
-func (p *Program) Totals(s *Stream) (groups []string, ok bool) {
-	t := totalsProof{program: p, proven: map[*Stream]bool{}, traced: map[*Field]bool{}}
-	if !t.stream(s) {
+func (p *Program) OnlyAggregates(s *Stream) (groups []string, ok bool) {
+	t := aggregateProof{program: p, proven: map[*Stream]bool{}, traced: map[*Field]bool{}}
+	if !t.proveStream(s) {
 		return nil, false
 	}
 	slices.Sort(t.groups)
 	return slices.Compact(t.groups), true
 }
 
-// totalsProof walks a program backwards from a stream for Totals, and remembers the streams and fields that have passed.
-type totalsProof struct {
+// aggregateProof walks a program backwards from a stream for OnlyAggregates, and memoizes the streams and fields that have passed.
+type aggregateProof struct {
 	program *Program
 	proven  map[*Stream]bool
 	traced  map[*Field]bool
 	groups  []string
 }
 
-func (t *totalsProof) stream(s *Stream) bool {
-	t.proven[s] = t.proven[s] || t.allWriters(s, t.query)
+func (t *aggregateProof) proveStream(s *Stream) bool {
+	t.proven[s] = t.proven[s] || t.allWriters(s, t.proveQuery)
 	return t.proven[s]
 }
 
 // allWriters reports whether all rows of a stream come from queries that read one stream and pass a test.
-func (t *totalsProof) allWriters(s *Stream, test func(*Query) bool) bool {
+func (t *aggregateProof) allWriters(s *Stream, test func(*Query) bool) bool {
 	if slices.ContainsFunc(t.program.Streams, func(other *Stream) bool { return other.Faults == s }) {
 		return false
 	}
@@ -58,7 +58,7 @@ func streamBeforeJoin(q *Query) *Stream {
 }
 
 // trace adds to groups the stored fields from which an expression over q.From is computed. It reports whether it has found them all.
-func (t *totalsProof) trace(q *Query, e ast.Expr) bool {
+func (t *aggregateProof) trace(q *Query, e ast.Expr) bool {
 	from := streamBeforeJoin(q)
 	return usesOnly(e, func(v *ast.Variable) bool {
 		switch i := slices.Index(q.From.Row, v); {
@@ -79,13 +79,13 @@ func (t *totalsProof) trace(q *Query, e ast.Expr) bool {
 	})
 }
 
-func (t *totalsProof) query(q *Query) bool {
-	if (q.Join == nil || q.Join.Table == nil) && t.stream(streamBeforeJoin(q)) {
+func (t *aggregateProof) proveQuery(q *Query) bool {
+	if (q.Join == nil || q.Join.Table == nil) && t.proveStream(streamBeforeJoin(q)) {
 		return true
 	}
 	w := q.Window
 	if w == nil || w.Kind != Tumbling && w.Kind != Hopping {
-		return false // other windows emit for single events, or show their times
+		return false // other windows emit a row per event, or reveal the times of single events
 	}
 	return !slices.ContainsFunc(w.Keys, func(key ast.Expr) bool { return !t.trace(q, key) }) &&
 		!slices.ContainsFunc(q.Select, func(c Column) bool { return !usesOnly(c.Expr, w.isTotal) })

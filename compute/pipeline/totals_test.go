@@ -32,7 +32,7 @@ func TestTotals(t *testing.T) {
 			t.Fatal(text, err)
 		}
 		got := "no"
-		if groups, ok := p.Totals(p.Streams[slices.IndexFunc(p.Streams, func(s *Stream) bool { return s.Name == "result" })]); ok {
+		if groups, ok := p.OnlyAggregates(p.Streams[slices.IndexFunc(p.Streams, func(s *Stream) bool { return s.Name == "result" })]); ok {
 			got = strings.Join(groups, " ")
 		}
 		if got != want {

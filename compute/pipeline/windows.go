@@ -9,14 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// WindowForm is a window as programs write it.
+// WindowForm describes one window of the language, for the checker and the reference page.
 type WindowForm struct {
 	Kind  WindowKind
 	Names []string
 	Rows  bool   // its size is a number of rows, not a time
 	Form  string // an example
 	Doc   string
-	// Result has what sum(v) gives with the window of Form, for rows in which v is 1, 2 and 4 after 0, 1 and 4 seconds.
+	// Result lists the values of sum(v) under the window in Form, for rows with v = 1, 2 and 4 at 0, 1 and 4 seconds.
 	Result string
 }
 
@@ -33,11 +33,11 @@ var windows = []WindowForm{
 	{Tumbling, []string{"CRON"}, false, "CRON('*/3 * * * * ?')", "The periods between the times of a schedule. Emits a row for each group when the period ends.", "3, 4"},
 }
 
-// window sets up the window of a query. A query that has aggregates but no window gets a Running one.
-func (r *resolver) window(s *statement) {
+// resolveWindow sets up the window of a query. A query that has aggregates but no window gets a Running one.
+func (r *resolver) resolveWindow(s *statement) {
 	if s.window == nil {
-		if s.aggregates() {
-			r.group(s, &Window{Kind: Running})
+		if s.isAggregating() {
+			r.attachWindow(s, &Window{Kind: Running})
 		}
 		return
 	}
@@ -47,27 +47,27 @@ func (r *resolver) window(s *statement) {
 	}
 	form := &windows[i]
 	r.checkSessionKey(s)
-	s.windowKey(form.Kind)
+	s.consumeSecondWindowArg(form.Kind)
 	w, call := &Window{Kind: form.Kind}, *s.window
 	if call.unique != nil {
-		w.Unique = r.plain(call.unique)
+		w.Unique = r.inputExpr(call.unique)
 	}
 	if form.Names[0] == "CRON" {
-		r.cron(w, &call)
+		r.setCronSchedule(w, &call)
 	} else {
-		r.windowSize(w, &call, form)
+		r.setWindowSize(w, &call, form)
 	}
 	w.Shared = r.Language == 2 && w.Kind == LastRows && s.groups != nil
-	if (r.Language == 2 || form.Names[0] == "CRON") && (w.Kind == Tumbling || w.Kind == Batch) && !s.aggregates() && !hasAggregate(s.where) {
-		r.holdRows(s, w)
+	if (r.Language == 2 || form.Names[0] == "CRON") && (w.Kind == Tumbling || w.Kind == Batch) && !s.isAggregating() && !hasAggregate(s.where) {
+		r.windowToRate(s, w)
 		return
 	}
-	r.group(s, w)
+	r.attachWindow(s, w)
 }
 
-// holdRows turns a tumbling window without aggregates into an output rate, which emits all rows at the end of the period.
-func (r *resolver) holdRows(s *statement, w *Window) {
-	if r.differs(emitsAllRows); s.rate != nil || w.Cron != nil || w.Zone != nil || w.Months != 0 || w.Offset != 0 || w.Kind == Batch && s.having != nil {
+// windowToRate turns a tumbling window without aggregates into an output rate, which emits all rows at the end of the period.
+func (r *resolver) windowToRate(s *statement, w *Window) {
+	if r.recordDifference(emitsAllRows); s.rate != nil || w.Cron != nil || w.Zone != nil || w.Months != 0 || w.Offset != 0 || w.Kind == Batch && s.having != nil {
 		r.fail(s.window.at, "this window needs a total or GROUP BY", "select list:collect(field), or write OUTPUT ALL EVERY 1 hour in place of the window")
 	}
 	r.query.Rate = &Rate{Kind: RateAll, Every: w.Size, Events: w.Kind == Batch}
@@ -83,12 +83,12 @@ const (
 // maxPanes limits the hops of a hopping window, all of which are merged for each result.
 const maxPanes = 10_000
 
-// windowSize reads the size of a window, its hop and its time zone.
-func (r *resolver) windowSize(w *Window, call *windowCall, form *WindowForm) {
+// setWindowSize reads the size of a window, its hop and its time zone.
+func (r *resolver) setWindowSize(w *Window, call *windowCall, form *WindowForm) {
 	periodic := w.Kind == Tumbling || w.Kind == Hopping
 	if n := len(call.args) - 1; periodic && n > 0 {
 		if zone, ok := stringLiteral(call.args[n].expr); ok {
-			w.Zone = r.zone(call.args[n].at, zone)
+			w.Zone = r.loadZone(call.args[n].at, zone)
 			call.args, r.extended = call.args[:n], true
 		}
 	}
@@ -121,8 +121,8 @@ func (r *resolver) windowSize(w *Window, call *windowCall, form *WindowForm) {
 	}
 }
 
-// cron reads the schedule of a CRON window.
-func (r *resolver) cron(w *Window, call *windowCall) {
+// setCronSchedule reads the schedule of a CRON window.
+func (r *resolver) setCronSchedule(w *Window, call *windowCall) {
 	text := ""
 	if len(call.args) == 1 {
 		text, _ = stringLiteral(call.args[0].expr)
@@ -138,8 +138,8 @@ func (r *resolver) cron(w *Window, call *windowCall) {
 	w.Cron, w.Size = &at, time.Minute.Milliseconds()
 }
 
-// events applies EXPIRED EVENTS or ALL EVENTS to the window of a query.
-func (r *resolver) events(s *statement) {
+// setWindowEvents applies EXPIRED EVENTS or ALL EVENTS to the window of a query.
+func (r *resolver) setWindowEvents(s *statement) {
 	w := r.query.Window
 	switch {
 	case s.events == CurrentEvents, s.events == AllEvents && s.window == nil && s.join == nil:
@@ -157,8 +157,9 @@ func stringLiteral(e ast.Expr) (string, bool) {
 	return "", false
 }
 
-// windowKey accepts the second argument of a window in other systems: the key of a session, or a start offset of 0.
-func (s *statement) windowKey(kind WindowKind) {
+// consumeSecondWindowArg handles the second argument that other systems allow in a window. A session key moves to GROUP BY, and
+// a start offset of 0 is dropped.
+func (s *statement) consumeSecondWindowArg(kind WindowKind) {
 	if len(s.window.args) != 2 {
 		return
 	}
@@ -166,7 +167,7 @@ func (s *statement) windowKey(kind WindowKind) {
 	l, isLiteral := second.(*ast.Literal)
 	switch {
 	case kind == Session && second != nil && !isLiteral:
-		s.groups, s.window.takenKey = append(s.groups, second), second
+		s.groups, s.window.sessionKey = append(s.groups, second), second
 	case kind != Tumbling || !isLiteral || l.Value.String() != "0":
 		return
 	}
@@ -192,13 +193,13 @@ func (r *resolver) windowNamed(w *windowCall) int {
 		if strings.Contains(strings.ToUpper(w.text), "EXTERNAL") {
 			r.fail(w.at, "windows go by the time of events", "write the option event.time = 'field' after the stream, and here "+windows[0].Form)
 		}
-		r.fail(w.at, "unknown window "+shortened(w.text), didYouMean(strings.ToUpper(w.text), names, "known are "+strings.Join(forms, ", ")))
+		r.fail(w.at, "unknown window "+abbreviate(w.text), didYouMean(strings.ToUpper(w.text), names, "known are "+strings.Join(forms, ", ")))
 	}
 	return i
 }
 
-// aggregates reports whether a query has aggregates or groups.
-func (s *statement) aggregates() bool {
+// isAggregating reports whether a query has aggregates or groups.
+func (s *statement) isAggregating() bool {
 	return s.groups != nil || hasAggregate(s.having) || slices.ContainsFunc(s.columns, func(c selectColumn) bool { return hasAggregate(c.expr) })
 }
 
@@ -213,10 +214,10 @@ func hasAggregate(e ast.Expr) (found bool) {
 	return found
 }
 
-// group gives a query its window, and the keys of its groups.
-func (r *resolver) group(s *statement, w *Window) {
+// attachWindow gives a query its window, and the keys of its groups.
+func (r *resolver) attachWindow(s *statement, w *Window) {
 	for _, key := range s.groups {
-		w.Keys = append(w.Keys, r.plain(key))
+		w.Keys = append(w.Keys, r.inputExpr(key))
 		w.Row = append(w.Row, &ast.Variable{Name: "key"})
 	}
 	r.query.Window = w

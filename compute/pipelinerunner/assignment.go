@@ -36,8 +36,8 @@ func (d *Definition) listedMembers(members member.Table) (listed []member.Member
 	return listed
 }
 
-// assign updates the assignment of the partitions, because members come and go.
-func (s *subscriptionRun) assign() {
+// updateAssignment updates the assignment of the partitions, because members come and go.
+func (s *subscriptionRun) updateAssignment() {
 	_, members := s.Fabric.Membership()
 	if s.program.hasFixedPartitions() {
 		s.set.Assign(fixedAssignment(members))

@@ -22,8 +22,8 @@ type StateTables interface {
 	Reader(v *fabric.View, id fabric.TableID) state.Reader
 }
 
-// cells is the state table of a partition. Its zero value stands for a partition with a version 1 record.
-type cells struct {
+// stateTable is the key-value store of a partition's state. It is zero for a partition whose state is inline in a version 1 record.
+type stateTable struct {
 	tableInfo
 	id    fabric.TableID
 	table *state.Table
@@ -31,16 +31,16 @@ type cells struct {
 	stale bool
 }
 
-// wantsCells reports whether the partition keeps its state in a table. A partition of a subscription keeps a version 1 record
+// usesStateTable reports whether the partition keeps its state in a table. A partition of a subscription keeps a version 1 record
 // until all members support feature.Cells, because any of them may take it over.
-func (p *Processor) wantsCells() bool {
+func (p *Processor) usesStateTable() bool {
 	return p.cursor == nil || p.stored.hasTable() || p.tables.Replicates()
 }
 
 // open loads the state of the stored record, and discards uncommitted changes. It converts a version 1 record if it can.
 func (p *Processor) open(v *fabric.View) (err error) {
 	switch {
-	case p.wantsCells():
+	case p.usesStateTable():
 		err = p.openCells(v)
 	case p.program.plan.Program.NeedsCells():
 		err = errcode.Fail(errcode.UpgradeNeeded, "the pipeline waits until all locations have reported that they support %s", feature.Name(feature.Cells))
@@ -57,19 +57,19 @@ func (p *Processor) open(v *fabric.View) (err error) {
 }
 
 func (p *Processor) openCells(v *fabric.View) (err error) {
-	info, header, begins := p.stored.table, p.stored.flow, !p.stored.hasTable()
+	info, header, isNewTable := p.stored.table, p.stored.flow, !p.stored.hasTable()
 	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Home
-	if begins {
+	if isNewTable {
 		info.name = p.part.Name
 	}
-	if lost || begins && p.program.hasFixedPartitions() {
+	if lost || isNewTable && p.program.hasFixedPartitions() {
 		info.localAt = p.cursor.Home
 	}
 	if lost {
 		p.program.log.Warn("the windows and totals of a pipeline begin again: they were local to a location that is gone", "pipeline", p.program.def.Name)
 		info.lost, header = true, nil
 	}
-	if err := p.openTable(v, info, begins || lost); err != nil {
+	if err := p.openTable(v, info, isNewTable || lost); err != nil {
 		return err
 	}
 	if p.run, p.unstored, err = p.program.resume(v, p.cells.table, header); errors.Is(err, flow.ErrState) {
@@ -83,13 +83,14 @@ func (p *Processor) openCells(v *fabric.View) (err error) {
 	if lost {
 		p.run.Counts = flow.CountsIn(p.stored.flow)
 	}
-	p.run.MaxBytes, p.unstored = p.tables.MaxBytes(), p.unstored || lost || begins && len(header) > 0
+	p.run.MaxBytes, p.unstored = p.tables.MaxBytes(), p.unstored || lost || isNewTable && len(header) > 0
 	return nil
 }
 
-// openTable opens the table of the partition, with none of its cells in the cache.
+// openTable opens the table of the partition, with none of its cells in the cache. If empty is set, stored cells are ignored,
+// and the next commit drops them.
 func (p *Processor) openTable(v *fabric.View, info tableInfo, empty bool) (err error) {
-	c := cells{tableInfo: info}
+	c := stateTable{tableInfo: info}
 	switch {
 	case p.cursor == nil:
 		c.id = localTable(p.program.def.id)
@@ -110,7 +111,7 @@ func (p *Processor) openTable(v *fabric.View, info tableInfo, empty bool) (err e
 }
 
 // begin lets the table read from a view that shows its last commit.
-func (c *cells) begin(tables StateTables, v *fabric.View) {
+func (c *stateTable) begin(tables StateTables, v *fabric.View) {
 	switch {
 	case c.table == nil:
 	case c.stale:
@@ -121,17 +122,17 @@ func (c *cells) begin(tables StateTables, v *fabric.View) {
 }
 
 // size returns the bytes of the table, including uncommitted changes.
-func (c *cells) size() int64 {
+func (c *stateTable) size() int64 {
 	if c.table == nil {
 		return 0
 	}
 	return c.table.Bytes()
 }
 
-func (c *cells) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
+func (c *stateTable) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
 
 // checkpoint returns what a step commits. A step that has only read cells has a write too, which fails if the table was dropped during the step.
-func (c *cells) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
+func (c *stateTable) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
 	next = c.tableInfo
 	if next.bytes, next.steps = c.table.Bytes(), c.steps+1; next.bytes > 0 || c.dirty() || c.stale {
 		writes = []fabric.CellsWrite{{Table: c.id, Changes: c.table.Changes(), Drop: c.stale}}
@@ -139,13 +140,13 @@ func (c *cells) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
 	return next, writes
 }
 
-// levelWrite returns a no-op write of replicated cells, to commit with the first version 2 record of a partition. Such a write tells all
+// featureMarkerWrite returns a no-op write of replicated cells, to commit with the first version 2 record of a partition. Such a write tells all
 // locations that feature.Cells is permanently enabled. A partition without replicated state would otherwise never make one.
-func (c *Cursor) levelWrite() fabric.CellsWrite {
+func (c *Cursor) featureMarkerWrite() fabric.CellsWrite {
 	return fabric.CellsWrite{Table: fabric.SubscriptionTable(c.Declaration, c.SubscriptionID, ""), Drop: true}
 }
 
-func (c *cells) committed(next tableInfo) {
+func (c *stateTable) markCommitted(next tableInfo) {
 	if c.table != nil {
 		c.table.Committed()
 		c.tableInfo, c.stale = next, false

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// endpoint describes a stream or table of the program. External ones go by their name in the program, because an address can hold a credential.
+// endpoint describes a stream or table of the program. External ones are identified by their name in the program, because an
+// address can contain a credential.
 func (d *Definition) endpoint(use compute.Use, s *pipeline.Stream) compute.Endpoint {
 	e := compute.Endpoint{Use: use, Kind: compute.KindStream, Name: s.Target}
 	switch {
@@ -33,7 +34,7 @@ func lateEndpoint(program *pipeline.Program) compute.Endpoint {
 // Connections lists what a pipeline reads and writes. backlog is that of all its inputs.
 func (d *Definition) Connections(traffic *compute.Traffic, plan *flow.Plan, progress *Progress, backlog int64) (out []compute.Connection) {
 	counts := map[compute.Endpoint]uint64{}
-	for _, c := range traffic.Of(d.Name, d.id) {
+	for _, c := range traffic.Connections(d.Name, d.id) {
 		counts[c.Endpoint] = c.Count
 	}
 	add := func(e compute.Endpoint, backlog int64) {

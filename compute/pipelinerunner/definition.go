@@ -125,9 +125,9 @@ func List(f *fabric.Fabric) ([]Definition, error) {
 	return list(v)
 }
 
-// Defined is List for a fabric or a region, whose definitions are those of its parent.
-func Defined(f *fabric.Fabric) ([]Definition, error) {
-	f, err := scope.Definitions(f)
+// ListInherited is like List, but for a region it returns the definitions of the parent fabric.
+func ListInherited(f *fabric.Fabric) ([]Definition, error) {
+	f, err := scope.DefiningFabric(f)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func list(v *fabric.View) (all []Definition, err error) {
 
 // Find returns the definition with a name, or nil. For a region it reads the parent.
 func Find(f *fabric.Fabric, name string) (*Definition, error) {
-	f, err := scope.Definitions(f)
+	f, err := scope.DefiningFabric(f)
 	if err != nil {
 		return nil, err
 	}

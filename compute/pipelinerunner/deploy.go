@@ -26,7 +26,7 @@ const (
 
 // InheritFrom completes a new definition with what it takes over from the previous one, which is nil for a new pipeline. newID is a
 // unique string. If the pipeline gives up its subscription, and with it all its state, InheritFrom returns that subscription's stream.
-func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID string) (abandoned string, err error) {
+func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID string) (abandonedStream string, err error) {
 	if needsID(plan) {
 		d.id = newID
 	}
@@ -35,10 +35,10 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 		return "", nil
 	}
 	d.created = previous.created
-	if abandoned, err = d.keepSubscription(previous, plan); err != nil {
+	if abandonedStream, err = d.keepSubscription(previous, plan); err != nil {
 		return "", err
 	}
-	if abandoned == "" || len(slices.Concat(previous.links())) > 0 { // a former sink of Kafka needs its program too
+	if abandonedStream == "" || len(slices.Concat(previous.kafkaLinks())) > 0 { // a former sink of Kafka needs its program too
 		d.keepPrograms(previous)
 	}
 	if d.id == previous.id {
@@ -47,7 +47,7 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 			d.outboxSince = strconv.FormatInt(previous.outboxStart(), 10)
 		}
 	}
-	return abandoned, nil
+	return abandonedStream, nil
 }
 
 // needsID reports whether a program stores anything outside the subscription of its only input.

@@ -21,15 +21,15 @@ const (
 	stalledWait = 50 * time.Millisecond
 )
 
-// horizon is what a read knows about the messages that it has not returned. See flow.Step for the fields.
-type horizon struct {
+// readHorizon is what a read knows about the messages that it has not returned. See flow.Step for the fields.
+type readHorizon struct {
 	upto, uptoAt int64
 	unread       []flow.Source
 	closed       []clock.Origin
 }
 
-// describe copies the horizon into a step. later are the events that have been read but are left for a later step.
-func (h *horizon) describe(step *flow.Step, later []flow.Event) {
+// applyTo copies the horizon into a step. later are the events that have been read but are left for a later step.
+func (h *readHorizon) applyTo(step *flow.Step, later []flow.Event) {
 	h.uptoAt = cmp.Or(h.uptoAt, step.Now)
 	step.Upto, step.UptoAt, step.Closed, step.Unread = h.upto, h.uptoAt, h.closed, withSources(h.unread, later)
 }
@@ -44,15 +44,15 @@ func withSources(sources []flow.Source, events []flow.Event) []flow.Source {
 	return sources
 }
 
-// needsTime reports whether the next step depends on the argument upto of Read, which is costly to find.
-func (p *Processor) needsTime() bool {
+// needsUpto reports whether the next step depends on the argument upto of Read, which is costly to find.
+func (p *Processor) needsUpto() bool {
 	plan := p.program.plan
-	return p.run.Wait() > 0 || plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1 || plan.Program.Provisional > 0
+	return p.run.MillisUntilDue() > 0 || plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1 || plan.Program.Provisional > 0
 }
 
-// wait returns how long the next step may wait if no message arrives.
-func (p *Processor) wait() time.Duration {
-	ms, shortest := p.run.Wait(), minWait
+// nextStepDelay returns how long the next step may wait if no message arrives.
+func (p *Processor) nextStepDelay() time.Duration {
+	ms, shortest := p.run.MillisUntilDue(), minWait
 	if ms == p.lastWait {
 		shortest = stalledWait
 	}
@@ -65,9 +65,9 @@ func (p *Processor) wait() time.Duration {
 	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
 }
 
-// findHorizon sets p.horizon after a read: which origins are closed, and which still have unread messages.
-func (p *Processor) findHorizon(v *fabric.View, upto int64) error {
-	p.horizon = horizon{upto: upto}
+// updateHorizon sets p.horizon after a read: which origins are closed, and which still have unread messages.
+func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
+	p.horizon = readHorizon{upto: upto}
 	for _, m := range p.members.Closed() {
 		p.horizon.closed = append(p.horizon.closed, m.Origin)
 	}
@@ -103,8 +103,8 @@ type numberedStamp struct {
 	stamp  clock.Stamp
 }
 
-// lastBatches returns the last batch of each origin that has published after the read of an input, and maybe of others. The partitions
-// share the result and extend it, so a backlog is searched once.
+// lastBatches returns the last batch of each origin that has published beyond the input's last read. It may include other
+// origins. The partitions share the result and extend it, so a backlog is scanned only once.
 func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error) {
 	c, err := inputStream(v, in.name)
 	if err != nil {
@@ -123,8 +123,8 @@ func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error
 	return ends.last, err
 }
 
-// holdIn returns the input and location that hold back the watermark in a partition's record.
-func holdIn(stored []byte, plan *flow.Plan, members member.Table) Hold {
+// watermarkHold returns the input and location that hold back the watermark in a partition's record.
+func watermarkHold(stored []byte, plan *flow.Plan, members member.Table) Hold {
 	r, err := decodeRecord(stored)
 	source, ok := plan.HeldBy(r.flow)
 	if err != nil || !ok {

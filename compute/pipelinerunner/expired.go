@@ -24,7 +24,7 @@ func (r *pipelineRun) watchExpired(ctx context.Context) {
 		if err := r.reportExpired(ctx); err != nil && ctx.Err() == nil && r.Fabric.WritesRefused() == nil {
 			r.Log.Warn("the expired rows of an outbox cannot be reported yet", "pipeline", r.program.def.Name, "error", err)
 		}
-		if env.Sleep(ctx, r.Clock, outbox.ExpiredInterval) != nil {
+		if env.Sleep(ctx, r.Clock, outbox.ExpiryCheckInterval) != nil {
 			return
 		}
 	}
@@ -61,20 +61,20 @@ func (r *pipelineRun) expiredReport() (t fabric.Transaction, err error) {
 		}
 		if found {
 			w.Op, w.IfRev = fabric.Replace, stored.Rev()
-			count -= reportedIn(value.Lazy(stored.Text), id)
+			count -= reportedCount(value.Lazy(stored.Text), id)
 		}
 	}
 	if count <= 0 {
 		return t, nil
 	}
 	out := Output{pipeline: d.Name, maxMessageBytes: r.program.maxMessageBytes}
-	out.fault(0, "rows have expired before they reached their sinks: to outlast longer outages, raise the retention of the stream "+d.Name+OutboxSuffix,
+	out.addFault(0, "rows have expired before they reached their sinks: to outlast longer outages, raise the retention of the stream "+d.Name+OutboxSuffix,
 		value.Member{Name: "expired", Value: value.Int(count)}, value.Member{Name: "location", Value: value.String(r.Location)})
 	return fabric.Transaction{Writes: []fabric.Write{w}, Messages: out.Messages()}, nil
 }
 
-// reportedIn returns the stored count, unless it is that of an earlier subscription.
-func reportedIn(doc value.Value, subscriptionID string) (n int64) {
+// reportedCount returns the stored count, unless it is that of an earlier subscription.
+func reportedCount(doc value.Value, subscriptionID string) (n int64) {
 	if id, _ := doc.Get("subscription"); id.Str() == subscriptionID {
 		count, _ := doc.Get("count")
 		n, _ = count.Int64()

@@ -21,7 +21,7 @@ import (
 // handoverInterval is how often a partition checks whether a handover can proceed.
 const handoverInterval = 100 * time.Millisecond
 
-// incarnations are the members that have the name of one partition's location.
+// incarnations lists the incarnations of one location, relative to the one (own) that a partition belongs to.
 type incarnations struct {
 	own     member.Member
 	earlier []member.Member
@@ -99,18 +99,18 @@ func (s *subscriptionRun) inheritedRecord(v *fabric.View, history incarnations) 
 	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) { // an older version never marks a partition as final
 		return nil, true, nil
 	}
-	if unused, err := s.unused(v, history.earlier); err != nil || unused {
+	if unused, err := s.allUnused(v, history.earlier); err != nil || unused {
 		return nil, unused, err
 	}
 	if previous.Term == "" {
-		s.set.Request(part, nil) // it has never had an owner, and only an owner can mark it
+		s.set.RequestClaim(part, nil) // it has never had an owner, and only an owner can mark it
 	}
 	return nil, false, nil
 }
 
-// unused reports whether all the given incarnations have ended without publishing a message for the pipeline. An
+// allUnused reports whether all the given incarnations have ended without publishing a message for the pipeline. An
 // empty Term means that a partition has never had an owner.
-func (s *subscriptionRun) unused(v *fabric.View, ended []member.Member) (bool, error) {
+func (s *subscriptionRun) allUnused(v *fabric.View, ended []member.Member) (bool, error) {
 	for _, m := range ended {
 		part := partition.OfOrigin(m.Origin)
 		record, err := s.subscription.Record(v, part)
@@ -174,7 +174,7 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 	}
 	if own.Final {
 		if run.handedOver = next.Term != ""; !run.handedOver {
-			s.set.Request(successor, nil) // open windows must close even if no message follows
+			s.set.RequestClaim(successor, nil) // open windows must close even if no message follows
 		}
 		return true, nil
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CheckSinks refuses an http sink that could send no row. It is no part of Compile, because a stored program with such a sink must still run.
+// CheckSinks refuses an http sink that could never send a row. Compile does not check this, because a stored program with such a sink must still run.
 func CheckSinks(program *pipeline.Program) error {
 	for _, s := range program.Streams {
 		if !s.Output || s.Sink.Kind != pipeline.ToHTTP {

@@ -43,15 +43,15 @@ func (in *input) hasMessages(v *fabric.View, program *Program) (has bool) {
 	}
 	group, groups := in.filter.KeyGroup()
 	size := 0
-	err = v.Batches(c, max(in.consumed.Number, in.passed)+1, func(stored fabric.Batch) bool {
-		if has, _ = in.filter.WantsBatch(stored.Stamp); has && size < stepBytes && !stored.Divided() {
+	err = v.Batches(c, max(in.consumed.Number, in.skippedUpto)+1, func(stored fabric.Batch) bool {
+		if has, _ = in.filter.WantsBatch(stored.Stamp); has && size < maxStepInputBytes && !stored.Divided() {
 			b, err := program.reader.decode(in.streamID, &stored, groups)
 			if has = err != nil || len(b.group(group)) > 0; !has {
-				size += len(stored.Data) + len(b.messages)*messageBytes
+				size += len(stored.Data) + len(b.messages)*messageOverheadBytes
 			}
 		}
 		if !has {
-			in.passed = stored.Number
+			in.skippedUpto = stored.Number
 		}
 		return !has
 	})

@@ -16,30 +16,30 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// stepBytes is the memory of the decoded batches after which a step reads no further batch of an input.
-const stepBytes = 8 << 20
+// maxStepInputBytes limits the memory of decoded batches. Once a step reaches it, the step reads no further batch of that input.
+const maxStepInputBytes = 8 << 20
 
 // maxDoublings limits how far steps grow during a backlog. Larger steps write each cell less often, and their sorted cells lie closer together.
 const maxDoublings = 2
 
 // input reads one stream for one partition.
 type input struct {
-	name     string
-	streamID string             // fabric.Collection.ID
-	index    int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
-	topics   bool               // the program reads the topics of its messages
-	filter   *partition.Tracker // tells which messages belong to the partition and are not done
+	name        string
+	streamID    string             // fabric.Collection.ID
+	index       int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
+	readsTopics bool               // the program reads the topics of its messages
+	filter      *partition.Tracker // tells which messages belong to the partition and are not done
 
 	// The trackers turn positions into checkpoints. They are nil for the subscribed stream, whose partition does that.
 	tracker     *partition.Tracker
 	nextTracker *partition.Tracker // replaces tracker after the commit
 
-	consumed subscription.ID // the program has processed the messages up to this one
-	stored   subscription.ID // the value of consumed that was last stored
-	end      subscription.ID // the value that consumed gets once the program has processed all of events
-	passed   uint64          // the batches up to this number have no unread message of the partition
+	consumed    subscription.ID // the program has processed the messages up to this one
+	stored      subscription.ID // the value of consumed that was last stored
+	end         subscription.ID // the value that consumed gets once the program has processed all of events
+	skippedUpto uint64          // the batches up to this number have no unread message of the partition
 
-	events   []flow.Event        // of the last read, before they are merged with those of other inputs
+	events   []flow.Event        // the events of the last read, before they are merged with those of other inputs
 	messages []*delivery.Message // the message of each event
 	more     bool                // the stream has messages after them
 
@@ -59,7 +59,7 @@ func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
 func openInputs(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, positions []fabric.InputPosition) ([]*input, error) {
 	var inputs []*input
 	for i, s := range program.plan.Inputs {
-		inputs = append(inputs, &input{name: s.Target, index: i, topics: s.Topic != nil})
+		inputs = append(inputs, &input{name: s.Target, index: i, readsTopics: s.Topic != nil})
 	}
 	if cursor != nil && !slices.ContainsFunc(inputs, func(in *input) bool { return in.name == program.subscribed }) {
 		inputs = append(inputs, &input{name: program.subscribed, index: -1})
@@ -84,7 +84,7 @@ func openInputs(v *fabric.View, program *Program, part partition.Partition, curs
 
 // read reads the durable messages of the partition that follow the consumed ones.
 func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.Collection) (uint64, error)) error {
-	in.events, in.messages, in.more, in.end = emptied(in.events), emptied(in.messages), false, in.consumed
+	in.events, in.messages, in.more, in.end = resetSlice(in.events), resetSlice(in.messages), false, in.consumed
 	c, err := inputStream(v, in.name)
 	if err != nil {
 		return err
@@ -105,15 +105,15 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 	for i, m := range in.messages {
 		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
 			Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
-		if in.topics {
+		if in.readsTopics {
 			in.events[i].Topic = stream.TopicOf(in.name, string(m.Key))
 		}
 	}
 	return nil
 }
 
-// emptied returns a buffer for reuse. Its old elements would keep whole batches in memory.
-func emptied[T any](buffer []T) []T {
+// resetSlice empties a buffer for reuse. It clears the old elements, which would keep whole batches in memory.
+func resetSlice[T any](buffer []T) []T {
 	clear(buffer)
 	return buffer[:0]
 }
@@ -132,8 +132,8 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 			return false
 		}
 		some, all := in.filter.WantsBatch(stored.Stamp)
-		if some && in.index >= 0 && stored.Number > in.passed {
-			if in.more = stored.Number > in.end.Number && (messages >= program.StepEvents<<in.doublings*int(groups) || size >= stepBytes); in.more {
+		if some && in.index >= 0 && stored.Number > in.skippedUpto {
+			if in.more = stored.Number > in.end.Number && (messages >= program.StepEvents<<in.doublings*int(groups) || size >= maxStepInputBytes); in.more {
 				return false
 			}
 			var b *routedBatch
@@ -146,7 +146,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 				}
 			}
 			if stored.Number > in.consumed.Number { // the rest of a batch may be a single message
-				messages, size = messages+len(b.messages), size+len(stored.Data)+len(b.messages)*messageBytes
+				messages, size = messages+len(b.messages), size+len(stored.Data)+len(b.messages)*messageOverheadBytes
 			}
 		}
 		in.end = subscription.Before(stored.Number + 1)

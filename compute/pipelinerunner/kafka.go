@@ -34,8 +34,8 @@ func (d *Definition) Secrets() []string {
 	return secrets
 }
 
-// links lists the Kafka sources and sinks of the current program, and the sinks that deployments have removed, which may still have unsent rows.
-func (d *Definition) links() (current, former []*pipeline.Stream) {
+// kafkaLinks lists the Kafka sources and sinks of the current program, and the sinks that deployments have removed, which may still have unsent rows.
+func (d *Definition) kafkaLinks() (current, former []*pipeline.Stream) {
 	current = kafkaStreams(d.Text)
 	for _, text := range d.earlierPrograms() {
 		if !strings.Contains(strings.ToLower(text), "bootstrap") { // saves parsing
@@ -59,7 +59,7 @@ func (r *Runner) linkTasks(d Definition) (tasks []compute.Task) {
 	if d.Stopped {
 		return nil
 	}
-	current, former := d.links()
+	current, former := d.kafkaLinks()
 	for i, s := range slices.Concat(current, former) {
 		tasks = append(tasks, compute.Task{Name: d.Name + linkInfix + s.Target, Version: d, Run: func(ctx context.Context, healthy func()) error {
 			l := link{Config: &r.cfg, def: &d, stream: s, sinkRemoved: i >= len(current), healthy: healthy}
@@ -85,5 +85,5 @@ func (d *Definition) Trusts(stream string) bool {
 	}
 	program, err := pipeline.Read(d.Text)
 	return err == nil && slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.RepliesOf() != "" && s.Target == stream }) ||
-		hasTarget(slices.Concat(d.links()), stream)
+		hasTarget(slices.Concat(d.kafkaLinks()), stream)
 }

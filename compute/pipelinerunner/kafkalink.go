@@ -122,7 +122,7 @@ func (l *link) tryAcquire(ctx context.Context, set *partition.Set) error {
 	self, members := l.Fabric.Membership()
 	holder, _ := members.ByOrigin(home)
 	if live, joined := members.ByName(holder.Name); err == nil && (home == self || !joined || live.Origin != home || !l.def.RunsAt(holder.Name)) {
-		set.Request(partition.Whole(), nil)
+		set.RequestClaim(partition.Whole(), nil)
 	}
 	return err
 }
@@ -149,9 +149,9 @@ func (l *link) copy(ctx context.Context) (err error) {
 	}
 	l.cluster = kafka.Config{Kafka: l.stream.Kafka(), Credentials: map[string]string{}, Dial: l.HTTP.Dial, Clock: l.Clock}
 	if l.stream.Input {
-		return (&sourceLink{link: l}).read(ctx)
+		return (&sourceLink{link: l}).runSource(ctx)
 	}
-	return (&sinkLink{link: l, limit: maxLinkRecords}).write(ctx)
+	return (&sinkLink{link: l, maxRows: maxLinkRecords}).runSink(ctx)
 }
 
 // readSecrets loads the Kafka credentials. It runs before each connection, so a changed password takes effect once the old one fails.

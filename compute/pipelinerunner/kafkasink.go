@@ -21,19 +21,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// copyTimeout is how long a sink waits for its rows to reach a second location before it reports a failure.
-const copyTimeout = 3 * time.Second
+// secondCopyTimeout is how long a sink waits for its rows to reach a second location before it reports a failure.
+const secondCopyTimeout = 3 * time.Second
 
 // sinkLink sends the rows in the stream of a sink to Kafka. It commits in Kafka first, and then its position in the fabric. If it stops in between,
 // the sentMark that it has stored in Kafka tells the next run which rows to skip.
 type sinkLink struct {
 	*link
-	sink  *kafka.Sink // nil while it is not connected
-	sent  sentMark
-	limit int // of the rows in the next transaction; it shrinks to find a row that Kafka refuses
+	sink    *kafka.Sink // nil while it is not connected
+	sent    sentMark
+	maxRows int // the most rows in the next Kafka transaction; it shrinks to isolate a row that Kafka refuses
 }
 
-func (l *sinkLink) write(ctx context.Context) error {
+// runSink sends rows to Kafka until the context ends or a step fails.
+func (l *sinkLink) runSink(ctx context.Context) error {
 	defer l.disconnect()
 	timer := l.Clock.Timer(idleInterval)
 	defer timer.Stop()
@@ -100,22 +101,22 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 	}
 	out := l.newOutput()
 	if len(scanned.Messages) > 0 && l.sent.forgetDiscarded(l.Fabric) {
-		out.fault(0, "an eviction or a restore has discarded rows that Kafka already has; it may get them again, under new ids", l.sinkMember())
+		out.addFault(0, "an eviction or a restore has discarded rows that Kafka already has; it may get them again, under new ids", l.sinkMember())
 	}
-	if records := l.records(ctx, out, scanned.Messages); len(records) > 0 {
+	if records := l.unsentRecords(ctx, out, scanned.Messages); len(records) > 0 {
 		var refused *kafka.RefusedError
 		switch err := l.sink.Send(ctx, records, l.sent.String()); {
 		case err == nil:
-			l.limit = min(2*l.limit, maxLinkRecords)
+			l.maxRows = min(2*l.maxRows, maxLinkRecords)
 		case !errors.As(err, &refused):
 			return false, l.recordFailure(ctx, err)
 		case len(scanned.Messages) > 1:
 			l.disconnect()
-			l.limit = max(1, refused.Index)
+			l.maxRows = max(1, refused.Index)
 			return true, nil
 		default:
 			l.disconnect()
-			l.fault(out, &scanned.Messages[0], refused)
+			l.addFault(out, &scanned.Messages[0], refused)
 		}
 	}
 	if scanned.End != l.owned.Position.Upto || l.state.Failure != "" {
@@ -140,7 +141,7 @@ func (l *sinkLink) reportExpired(ctx context.Context) error {
 	}
 	out := l.newOutput()
 	if next.Expired > l.state.Expired {
-		out.fault(0, "rows have expired before they were sent to Kafka: to outlast longer outages, raise the retention of the stream "+l.stream.Target,
+		out.addFault(0, "rows have expired before they were sent to Kafka: to outlast longer outages, raise the retention of the stream "+l.stream.Target,
 			value.Member{Name: "expired", Value: value.Int(int64(next.Expired - l.state.Expired))}, l.sinkMember())
 	}
 	return l.commit(ctx, nil, out, l.owned.Position.Upto, next)
@@ -159,7 +160,7 @@ func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Mess
 	if own.Time == 0 || l.cluster.LocalDurability {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, secondCopyTimeout)
 	defer cancel()
 	if err := l.DB.AwaitSecondCopy(ctx, clock.VectorOf(own)); err != nil {
 		return fmt.Errorf("the rows wait until a second location has them, unless the sink has durability = 'local': %w", err)
@@ -168,8 +169,8 @@ func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Mess
 }
 
 // scan reads the rows of the next transaction, from at most half as many origins as a sentMark holds.
-func (l *sinkLink) scan() (delivery.Scanned, error) {
-	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: l.limit, MaxBytes: maxLinkBytes, Exact: true,
+func (l *sinkLink) scan() (delivery.ScanResult, error) {
+	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: l.maxRows, MaxBytes: maxLinkBytes, Exact: true,
 		Wanted: func(m *delivery.Message) bool { return l.owned.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }}
 	scanned, err := scan.Run(l.owned.Read, nil)
 	origins := map[clock.Origin]bool{}
@@ -182,13 +183,14 @@ func (l *sinkLink) scan() (delivery.Scanned, error) {
 	return scanned, err
 }
 
-// records returns the records of the rows that Kafka lacks, and adds them to the mark. A row that makes no record is a fault.
-func (l *sinkLink) records(ctx context.Context, out *Output, messages []delivery.Message) (records []kafka.Record) {
+// unsentRecords returns the records for the rows that Kafka does not have yet, and advances l.sent past them. A row that cannot
+// be converted becomes a fault.
+func (l *sinkLink) unsentRecords(ctx context.Context, out *Output, messages []delivery.Message) (records []kafka.Record) {
 	_, end := l.DB.Turn(ctx)
 	defer end(0)
 	for i := range messages {
 		if r, err := sinkRecord(l.cluster.Kafka, &messages[i]); err != nil {
-			l.fault(out, &messages[i], err)
+			l.addFault(out, &messages[i], err)
 		} else if l.sent.add(messages[i].Stamp, messages[i].ID.Index) {
 			records = append(records, r)
 		}
@@ -196,8 +198,8 @@ func (l *sinkLink) records(ctx context.Context, out *Output, messages []delivery
 	return records
 }
 
-func (l *sinkLink) fault(out *Output, m *delivery.Message, cause error) {
-	out.fault(depthOf(m), cause.Error(), value.Member{Name: "row", Value: consumer.Content(m.Payload, true).Value}, l.sinkMember())
+func (l *sinkLink) addFault(out *Output, m *delivery.Message, cause error) {
+	out.addFault(depthOf(m), cause.Error(), value.Member{Name: "row", Value: consumer.Content(m.Payload, true).Value}, l.sinkMember())
 }
 
 func (l *sinkLink) sinkMember() value.Member {
@@ -210,7 +212,7 @@ func sinkRecord(k *pipeline.Kafka, m *delivery.Message) (kafka.Record, error) {
 		return kafka.Record{}, errors.New("the message is not a row")
 	}
 	fill := func(template string) string {
-		text, _ := expand(template, value.Lazy(m.Payload), func(text string, _ bool) (string, error) { return text, nil }) // only the escape can fail
+		text, _ := expandTemplate(template, value.Lazy(m.Payload), func(text string, _ bool) (string, error) { return text, nil }) // only the escape can fail
 		return text
 	}
 	r := kafka.Record{Topic: fill(k.Topic), Value: m.Payload, ID: stream.MessageID(m)}
@@ -232,8 +234,8 @@ func sinkRecord(k *pipeline.Kafka, m *delivery.Message) (kafka.Record, error) {
 // maxMarkOrigins keeps a mark within the 4,096 bytes that brokers allow by default.
 const maxMarkOrigins = 100
 
-// sentMark has the last row that Kafka has got from each origin, the most recently sent last. The rows of an origin have the same order at
-// all locations. Its text is the ids of those rows with commas between them.
+// sentMark is a high-water mark for deduplication: the last row sent to Kafka from each origin, with the most recent at the
+// end. The rows of an origin have the same order at all locations. Its text form is the comma-separated ids of those rows.
 type sentMark []sentRow
 
 type sentRow struct {

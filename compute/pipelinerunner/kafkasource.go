@@ -19,8 +19,8 @@ import (
 
 const (
 	// A source checks the backlog of its pipeline after this many events, and pauses until the backlog is below this number.
-	maxSourceBacklog = 50_000
-	backlogInterval  = 100 * time.Millisecond
+	maxSourceBacklog    = 50_000
+	backlogPollInterval = 100 * time.Millisecond
 
 	reportInterval = 5 * time.Second // between two commits to the consumer group
 )
@@ -35,7 +35,8 @@ type sourceLink struct {
 	reportAt time.Duration // the earliest time of the next report
 }
 
-func (l *sourceLink) read(ctx context.Context) (err error) {
+// runSource copies records from Kafka until the context ends or a step fails.
+func (l *sourceLink) runSource(ctx context.Context) (err error) {
 	if err := l.readSecrets(ctx); err != nil {
 		return l.recordFailure(ctx, err)
 	}
@@ -49,7 +50,7 @@ func (l *sourceLink) read(ctx context.Context) (err error) {
 		}
 	}
 	for l.unchecked = maxSourceBacklog; ; {
-		if err := l.awaitRoom(ctx); err != nil {
+		if err := l.waitForCapacity(ctx); err != nil {
 			return err
 		}
 		if err := l.source.Wait(ctx); err != nil || ctx.Err() != nil {
@@ -59,18 +60,18 @@ func (l *sourceLink) read(ctx context.Context) (err error) {
 			return err
 		}
 		l.healthy()
-		l.report(ctx)
+		l.reportOffsets(ctx)
 	}
 }
 
-// awaitRoom waits while the pipeline is far behind. It fails while the tenant has no storage left.
-func (l *sourceLink) awaitRoom(ctx context.Context) error {
+// waitForCapacity waits while the pipeline is far behind. It fails while the tenant has no storage left.
+func (l *sourceLink) waitForCapacity(ctx context.Context) error {
 	for l.unchecked >= maxSourceBacklog {
 		backlog, err := l.backlog(ctx)
 		if err == nil && backlog < maxSourceBacklog {
 			l.unchecked = 0
 		} else if err == nil {
-			err = env.Sleep(ctx, l.Clock, backlogInterval)
+			err = env.Sleep(ctx, l.Clock, backlogPollInterval)
 		}
 		if err != nil {
 			return err
@@ -104,7 +105,7 @@ func (l *sourceLink) step(ctx context.Context) error {
 	defer end(0)
 	out := l.newOutput()
 	for _, loss := range l.source.Lost() {
-		out.fault(0, loss, value.Member{Name: "source", Value: value.String(l.stream.Name)})
+		out.addFault(0, loss, value.Member{Name: "source", Value: value.String(l.stream.Name)})
 	}
 	l.source.Take(func(r *kafka.Record) bool {
 		l.add(out, r)
@@ -130,7 +131,7 @@ func (l *sourceLink) step(ctx context.Context) error {
 	return l.commit(ctx, turn, out, subscription.Before(nextBatch), next)
 }
 
-// add publishes the events of a record, or a fault. A record without a value removes its key from a topic, and has no event.
+// add publishes the events of a record, or a fault. A tombstone (a record without a value) has no event.
 func (l *sourceLink) add(out *Output, r *kafka.Record) {
 	if r.Value == nil {
 		return
@@ -144,7 +145,7 @@ func (l *sourceLink) add(out *Output, r *kafka.Record) {
 		if len(r.Value) < out.maxMessageBytes/8 { // escaping enlarges it, and the offset matters more
 			record = record.With(content.Name, content.Value)
 		}
-		out.fault(0, reason, value.Member{Name: "record", Value: record}, value.Member{Name: "source", Value: value.String(l.stream.Name)})
+		out.addFault(0, reason, value.Member{Name: "record", Value: record}, value.Member{Name: "source", Value: value.String(l.stream.Name)})
 	}
 	events, err := l.stream.Events(r.Value, func(name string) value.Value { v, _ := recordProperties(r).Get(name); return v })
 	if err != nil {
@@ -171,13 +172,13 @@ func recordProperties(r *kafka.Record) value.Value {
 	return properties
 }
 
-// report tells the consumer group the stored offsets. A failure changes no result.
-func (l *sourceLink) report(ctx context.Context) {
+// reportOffsets commits the stored offsets to the Kafka consumer group. A failure does not affect results.
+func (l *sourceLink) reportOffsets(ctx context.Context) {
 	now := l.Clock.Monotonic()
 	if l.reported || now < l.reportAt {
 		return
 	}
-	err := l.source.Report(ctx)
+	err := l.source.CommitGroupOffsets(ctx)
 	if l.reported, l.reportAt = err == nil, now+reportInterval; err != nil && ctx.Err() == nil {
 		l.reportAt += time.Minute
 		l.Log.Warn("the consumer group of a pipeline does not take its offsets; it may have other members", "pipeline", l.def.Name, "group", l.cluster.Group, "error", err)

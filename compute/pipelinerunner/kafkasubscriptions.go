@@ -15,11 +15,12 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// The subscription of a link is created before its definition is stored. A removed sink keeps its subscription for as long as
-// Definition.earlier has the program that declared it, because another location may add the sink again at any moment.
+// A link copies between Kafka and a stream. Its subscription is created before the pipeline's definition is stored. A removed
+// sink keeps its subscription for as long as Definition.earlier has the program that declared it, because another location may
+// add the sink again at any moment.
 
-// deploymentTime is an upper bound of the time that a deployment takes from creating its subscriptions to storing its definition.
-const deploymentTime = 30 * time.Minute
+// maxDeploymentTime is an upper bound of the time that a deployment takes from creating its subscriptions to storing its definition.
+const maxDeploymentTime = 30 * time.Minute
 
 // linkSubscription names the subscriptions of the pipeline's links. A pipeline that is dropped and created again gets new ones.
 func (d *Definition) linkSubscription() string {
@@ -35,11 +36,11 @@ func (c linkChange) removed() []*pipeline.Stream {
 	if c.from == nil {
 		return nil
 	}
-	links := slices.Concat(c.from.links())
+	links := slices.Concat(c.from.kafkaLinks())
 	if len(links) == 0 || c.to == nil || c.to.created != c.from.created {
 		return links
 	}
-	kept := slices.Concat(c.to.links())
+	kept := slices.Concat(c.to.kafkaLinks())
 	return slices.DeleteFunc(links, func(s *pipeline.Stream) bool { return hasTarget(kept, s.Target) })
 }
 
@@ -62,7 +63,7 @@ func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definit
 	}
 	added := change.added()
 	current := kafkaStreams(d.Text)
-	for _, s := range slices.Concat(d.links()) {
+	for _, s := range slices.Concat(d.kafkaLinks()) {
 		from := stream.FromLatest
 		if !hasTarget(added, s.Target) { // if its subscription is gone, the previous program has still written rows
 			from = time.UnixMilli(previous.DeployedAt).UTC().Format(time.RFC3339Nano)
@@ -111,7 +112,7 @@ func (r *Runner) isObsoleteLink(s compute.SubscriptionID, all []Definition, upto
 	name, _ := pipeline.ConnectorOwner(s.Stream)
 	created, isLink := strings.CutPrefix(s.Name, SubscriptionPrefix+name+linkInfix)
 	since, _ := strconv.ParseInt(created, 10, 64) // 0 if an earlier version has created the pipeline
-	if !isLink || upto < since+deploymentTime.Milliseconds() || slices.ContainsFunc(all, func(d Definition) bool { return d.linkSubscription() == s.Name }) {
+	if !isLink || upto < since+maxDeploymentTime.Milliseconds() || slices.ContainsFunc(all, func(d Definition) bool { return d.linkSubscription() == s.Name }) {
 		return false
 	}
 	declared, err := partition.Lookup(stream.NewLog(r.cfg.Fabric, s.Stream, ""), s.Name)

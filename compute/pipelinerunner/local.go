@@ -73,7 +73,7 @@ func dropLocalStates(ctx context.Context, f *fabric.Fabric, id string) error {
 }
 
 // nextLocalDrop returns the next transaction of dropLocalStates, which is empty when nothing is left.
-func nextLocalDrop(f *fabric.Fabric, only string) (t fabric.Transaction, err error) {
+func nextLocalDrop(f *fabric.Fabric, onlyID string) (t fabric.Transaction, err error) {
 	v := f.View()
 	defer closeView(v)
 	all, err := list(v)
@@ -83,7 +83,7 @@ func nextLocalDrop(f *fabric.Fabric, only string) (t fabric.Transaction, err err
 	var failed error
 	err = v.Each(reserved.PipelineStates, "", false, func(stored fabric.Document) bool {
 		id := strings.TrimSuffix(stored.Key, expiredSuffix)
-		if only != "" && id != only || slices.ContainsFunc(all, func(d Definition) bool { return d.id == id }) {
+		if onlyID != "" && id != onlyID || slices.ContainsFunc(all, func(d Definition) bool { return d.id == id }) {
 			return true
 		}
 		if t, failed = retractLocalRows(f, v, &stored); len(t.Writes) == 0 {

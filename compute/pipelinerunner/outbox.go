@@ -113,7 +113,8 @@ func (d *Definition) FaultOwner() faults.Owner {
 	return owner
 }
 
-// needsOutbox reports whether a subscription is that of the pipeline's outbox, and in use. The program of a later version may have sinks.
+// needsOutbox reports whether a subscription belongs to the pipeline's outbox and is still needed. A program that does not
+// compile here is from a later release, and is assumed to need it.
 func (d *Definition) needsOutbox(subscription string) bool {
 	if subscription != d.outboxSubscription() {
 		return false

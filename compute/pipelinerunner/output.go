@@ -38,51 +38,51 @@ type outputBatch struct {
 	stream string
 	count  int
 	data   []byte         // the encoded messages, without the head of a batch
-	tags   []delivery.Tag // of the messages up to the last one that is an MQTT topic
+	tags   []delivery.Tag // one for each message, up to the last one that has an MQTT topic
 }
 
-// output turns a result into writes and messages. messages are those of the step's events.
-func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.Message) *Output {
+// buildOutput turns a result into writes and messages. messages are those of the step's events.
+func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*delivery.Message) *Output {
 	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes, region: p.region}
 	var properties []byte
 	depth := -1
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		if hasLostStream(v, row) {
+		if retractsInDroppedStream(v, row) {
 			continue
 		}
 		out.setSubject(v, nil, row.Text)
 		if row.Depth >= consumer.MaxDepth {
 			p.run.Faults++
-			out.loopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
+			out.addLoopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
 			continue
 		}
-		if row.Into.Table && !p.region.exports(row) {
+		if row.Into.Table && !p.region.isExported(row) {
 			if w := documentWrite(row); row.Refused == nil {
 				out.Writes = append(out.Writes, w)
 			} else {
 				p.run.Faults++
-				out.fault(row.Depth, errcode.From(row.Refused).Message, value.Member{Name: "collection", Value: value.String(w.Collection)}, value.Member{Name: "document", Value: w.Document})
+				out.addFault(row.Depth, errcode.From(row.Refused).Message, value.Member{Name: "collection", Value: value.String(w.Collection)}, value.Member{Name: "document", Value: w.Document})
 			}
 			continue
 		}
 		if depth != int(row.Depth) {
-			depth, properties = int(row.Depth), nextDepth(row.Depth)
+			depth, properties = int(row.Depth), nextDepthProperties(row.Depth)
 		}
 		m := rowMessage(row, withRevision(properties, out.pipeline, p.cells.name, row.Revision))
 		if err := out.publishRow(v, row, &m); err != nil {
 			p.run.Faults++
-			out.fault(row.Depth, err.Error(), value.Member{Name: "row", Value: value.Lazy(row.Text)})
+			out.addFault(row.Depth, err.Error(), value.Member{Name: "row", Value: value.Lazy(row.Text)})
 		}
 	}
 	for _, f := range r.Faults {
 		if f.Event < 0 {
 			out.setSubject(v, nil, nil)
-			out.fault(f.Depth, f.Err.Error())
+			out.addFault(f.Depth, f.Err.Error())
 			continue
 		}
 		out.setSubject(v, messages[f.Event].Key, messages[f.Event].Payload)
-		out.fault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
+		out.addFault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
 	}
 	if late := p.program.plan.Program.Late; late != "" {
 		for _, i := range r.Late {
@@ -103,9 +103,9 @@ func rowMessage(row *flow.Row, properties []byte) codec.Message {
 	return m
 }
 
-// hasLostStream reports whether a row retracts one in a stream that was dropped since. The pipeline must not wait for that stream,
-// which only an earlier program may have written.
-func hasLostStream(v *fabric.View, row *flow.Row) bool {
+// retractsInDroppedStream reports whether a row is a retraction for a stream that has since been dropped. The pipeline must not
+// wait for that stream, because possibly only an earlier program wrote to it.
+func retractsInDroppedStream(v *fabric.View, row *flow.Row) bool {
 	if row.Revision == nil || row.Revision.Kind != flow.Retracted {
 		return false
 	}
@@ -139,9 +139,9 @@ func plainText(v value.Value) string {
 	return v.String()
 }
 
-// nextDepth returns the properties of a message that is derived from messages of the given depth.
+// nextDepthProperties returns the properties of a message that is derived from messages of the given depth.
 // The depth is a hop count through pipelines and functions, which ends loops.
-func nextDepth(depth uint8) []byte {
+func nextDepthProperties(depth uint8) []byte {
 	return value.AppendJSON(nil, value.Object(value.Member{Name: rows.DepthProperty, Value: value.String(strconv.Itoa(int(depth) + 1))}))
 }
 
@@ -149,15 +149,15 @@ func nextDepth(depth uint8) []byte {
 func (o *Output) publishLate(name string, m *delivery.Message) {
 	depth := depthOf(m)
 	if depth >= consumer.MaxDepth {
-		o.loopFault(depth, eventMember(m))
+		o.addLoopFault(depth, eventMember(m))
 		return
 	}
 	eventTime := m.EventTime
 	if eventTime == 0 {
 		eventTime = m.Stamp.Time.Millis()
 	}
-	if err := o.publish(name, &codec.Message{Key: m.Key, EventTime: eventTime, Properties: nextDepth(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
-		o.fault(depth, err.Error(), eventMember(m))
+	if err := o.publish(name, &codec.Message{Key: m.Key, EventTime: eventTime, Properties: nextDepthProperties(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
+		o.addFault(depth, err.Error(), eventMember(m))
 	}
 }
 
@@ -178,24 +178,24 @@ func eventMember(m *delivery.Message) value.Member {
 	return value.Member{Name: "event", Value: value.Object(members...)}
 }
 
-// loopFault reports a row or message that has reached consumer.MaxDepth.
-func (o *Output) loopFault(depth uint8, detail value.Member) {
-	o.fault(depth, "the message has passed "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may go in circles", detail)
+// addLoopFault reports a row or message that has reached consumer.MaxDepth.
+func (o *Output) addLoopFault(depth uint8, detail value.Member) {
+	o.addFault(depth, "the message has passed "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may go in circles", detail)
 }
 
-// fault publishes to the stream of faults. Other pipelines may read that stream, so a fault has a depth too. A fault beyond consumer.MaxDepth is only
+// addFault publishes to the stream of faults. Other pipelines may read that stream, so a fault has a depth too. A fault beyond consumer.MaxDepth is only
 // counted, which ends loops through streams of faults.
-func (o *Output) fault(depth uint8, reason string, details ...value.Member) {
+func (o *Output) addFault(depth uint8, reason string, details ...value.Member) {
 	if depth > consumer.MaxDepth {
 		return
 	}
 	key := fmt.Appendf(nil, "%.254s", o.subject)
 	if o.subjectClosed {
-		key, reason, details = nil, consumer.ClosedSubject, nil
+		key, reason, details = nil, consumer.ErasedOrMovedReason, nil
 	}
 	message := func(reason string, members []value.Member) *codec.Message {
 		members = append(members, value.Member{Name: "error", Value: value.String(reason)}, value.Member{Name: "pipeline", Value: value.String(o.pipeline)})
-		return &codec.Message{Key: key, Properties: nextDepth(depth), Payload: value.AppendJSON(nil, value.Object(members...)), JSON: true}
+		return &codec.Message{Key: key, Properties: nextDepthProperties(depth), Payload: value.AppendJSON(nil, value.Object(members...)), JSON: true}
 	}
 	if o.publish(o.pipeline+FaultsSuffix, message(reason, details)) != nil {
 		o.add(o.pipeline+FaultsSuffix, message(fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), nil))

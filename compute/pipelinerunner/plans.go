@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// compiled is the result of Compile.
-type compiled struct {
+// compileResult is the result of Compile.
+type compileResult struct {
 	plan *flow.Plan
 	err  error
 }
@@ -20,9 +20,9 @@ func (r *Runner) Plan(d *Definition) (*flow.Plan, error) {
 	entry, found := r.plans.Load(d.Text)
 	if !found {
 		plan, err := Compile(d.Text)
-		entry, _ = r.plans.LoadOrStore(d.Text, compiled{plan, err})
+		entry, _ = r.plans.LoadOrStore(d.Text, compileResult{plan, err})
 	}
-	c := entry.(compiled)
+	c := entry.(compileResult)
 	return c.plan, c.err
 }
 

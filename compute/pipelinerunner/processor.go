@@ -31,21 +31,21 @@ type Processor struct {
 	cursor  *Cursor
 	tables  StateTables
 	inputs  []*input
-	region  *regionStep // of the current step
+	region  *regionStep // the region context of the current step; nil outside regions
 
 	stored   record // as it was last committed, or inherited
 	inherits bool   // stored is the record of the previous incarnation
 	run      *flow.Run
-	cells    cells
+	cells    stateTable
 	unstored bool // run comes from the record of another program, version or incarnation, and has not been stored yet
 
-	events   []flow.Event        // of the last read
+	events   []flow.Event        // the events of the last read
 	messages []*delivery.Message // the message of each event
 	consumed int                 // how many of the events run has taken
 	more     bool                // the inputs have messages after the events
-	horizon  horizon
+	horizon  readHorizon
 	members  member.Table // read before the view of the next Read opens, so that the view has the whole log of each closed origin
-	lastWait int64        // flow.Run.Wait after the previous step
+	lastWait int64        // flow.Run.MillisUntilDue after the previous step
 
 	committedAt time.Duration // the time of the last commit
 	notBefore   time.Duration // the earliest time of the next step
@@ -78,7 +78,7 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 // Read reads the next messages of all inputs, unless some of the last read are pending. The view has all messages that were published up to the Unix
 // millisecond upto, which is 0 when that is unknown. end returns the number of the first batch of a stream that is not durable.
 func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection) (uint64, error)) error {
-	if p.cells.table == nil && p.wantsCells() {
+	if p.cells.table == nil && p.usesStateTable() {
 		if err := p.open(v); err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	if p.Pending() > 0 {
 		return nil
 	}
-	p.events, p.messages, p.consumed, p.more = emptied(p.events), emptied(p.messages), 0, false
+	p.events, p.messages, p.consumed, p.more = resetSlice(p.events), resetSlice(p.messages), 0, false
 	for _, in := range p.inputs { // one view serves all inputs, so that no message is seen while an earlier one is missed
 		if err := in.read(v, p.program, end); err != nil {
 			return err
@@ -102,7 +102,7 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	if p.Pending() == 0 {
 		p.consume(0)
 	}
-	return p.findHorizon(v, upto)
+	return p.updateHorizon(v, upto)
 }
 
 // merge interleaves the messages of several inputs by flow.Plan.MergeTimes and then by their stamps, and keeps the order within each.
@@ -159,7 +159,7 @@ func (p *Processor) Pending() int { return len(p.events) - p.consumed }
 
 // Idle reports whether a step would have nothing to do: no event is pending, no window is open, and everything is stored.
 func (p *Processor) Idle() bool {
-	return p.Pending() == 0 && p.run.Wait() == 0 && !p.moved() && !p.unstored
+	return p.Pending() == 0 && p.run.MillisUntilDue() == 0 && !p.hasUnstoredPosition() && !p.unstored
 }
 
 // Run takes up to limit pending events through the program, and closes the windows that are due. It fills in the events and the time bound of the
@@ -167,7 +167,7 @@ func (p *Processor) Idle() bool {
 func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Duration) (out *Output, more bool, err error) {
 	first := p.consumed
 	step.Events, more = p.events[first:first+limit], limit < p.Pending()
-	p.horizon.describe(&step, p.events[first+limit:])
+	p.horizon.applyTo(&step, p.events[first+limit:])
 	p.cells.begin(p.tables, v)
 	result := p.run.Do(&step)
 	if err := p.run.Err(); err != nil {
@@ -175,8 +175,8 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 	}
 	p.consume(result.Taken)
 	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.unstored || p.cells.dirty()
-	if changed || p.moved() && now-p.committedAt >= positionInterval {
-		out = p.output(v, &result, p.messages[first:])
+	if changed || p.hasUnstoredPosition() && now-p.committedAt >= positionInterval {
+		out = p.buildOutput(v, &result, p.messages[first:])
 		out.traffic = stepTraffic{events: p.events[first:p.consumed], rows: result.Rows, late: len(result.Late)}
 	}
 	return out, more || result.More || p.more, nil
@@ -194,8 +194,8 @@ func (p *Processor) consume(n int) {
 	}
 }
 
-// moved reports whether a position is ahead of the stored one.
-func (p *Processor) moved() bool {
+// hasUnstoredPosition reports whether a position is ahead of the stored one.
+func (p *Processor) hasUnstoredPosition() bool {
 	for _, in := range p.inputs {
 		if in.consumed != in.stored {
 			return true
@@ -246,7 +246,7 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 		c.record.flow = p.run.Header()
 		c.record.table, c.Cells = p.cells.checkpoint()
 		if p.cursor != nil && !p.stored.hasTable() {
-			c.Cells = append(c.Cells, p.cursor.levelWrite())
+			c.Cells = append(c.Cells, p.cursor.featureMarkerWrite())
 		}
 	}
 	c.State = c.record.encode()
@@ -258,7 +258,7 @@ func (p *Processor) Committed(c *Checkpoint, now time.Duration) {
 	for _, in := range p.inputs {
 		in.tracker, in.stored = in.nextTracker, in.consumed
 	}
-	p.cells.committed(c.record.table)
+	p.cells.markCommitted(c.record.table)
 	if p.stored, p.inherits, p.unstored, p.committedAt = c.record, false, false, now; !p.stored.hasTable() {
 		p.notBefore = now + time.Duration(len(c.State)/stateBytesPerMicrosecond)*time.Microsecond
 	}

@@ -27,7 +27,7 @@ type Program struct {
 	plan            *flow.Plan
 	subscribed      string                 // Definition.SubscribedStream
 	starts          []fabric.InputPosition // Definition.startPositions
-	reader          reader
+	reader          batchReader
 	maxMessageBytes int
 	log             *slog.Logger
 	backlogs        map[string]*backlogEnds // by Collection.ID
@@ -50,11 +50,11 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 func (p *Program) NextRound() { p.reader.nextRound() }
 
 // stateful reports whether the program keeps anything from one event to the next.
-func (p *Program) stateful() bool { return len(p.plan.Lost(nil)) > 0 }
+func (p *Program) stateful() bool { return len(p.plan.LostStates(nil)) > 0 }
 
-// resume restores what this program or an earlier one has stored, or fails with flow.ErrState if none has.
-// adopted is true if another program has stored the state.
-// The view must not be older than the record. The table is nil until all members support feature.Cells.
+// resume restores the state that this program or an earlier one has stored. It fails with flow.ErrState if no known program
+// wrote that state. adopted is true if another program did. The view must not be older than the record. The table is nil until
+// all members support feature.Cells.
 func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run *flow.Run, adopted bool, err error) {
 	resume, adopt := p.plan.Resume, p.plan.Adopt
 	if table != nil {

@@ -162,8 +162,8 @@ func TestFaultsOfWindowsHaveTheirDepth(t *testing.T) {
 		p := &Processor{program: program, run: program.plan.New()}
 		p.run.Do(&flow.Step{Events: []flow.Event{{Origin: 1, At: 1, Depth: depth, Payload: []byte(`{"x":1000000000}`)}}})
 		result := p.run.Do(&flow.Step{Upto: 10_000})
-		out := p.output(nil, &result, nil).Messages()
-		if len(result.Faults) != 1 || len(out) > 0 != published || published && !bytes.Contains(out[0].Batch, nextDepth(depth)) {
+		out := p.buildOutput(nil, &result, nil).Messages()
+		if len(result.Faults) != 1 || len(out) > 0 != published || published && !bytes.Contains(out[0].Batch, nextDepthProperties(depth)) {
 			t.Errorf("at the depth %d: faults %v, messages %v", depth, result.Faults, out)
 		}
 	}

@@ -51,7 +51,7 @@ func (d *Definition) Progress(v *fabric.View, plan *flow.Plan, subscription *par
 		p, err := d.partitionProgress(v, plan, members, part, stored)
 		sum.Partitions[part.Name] = p
 		if origin, known := members.ByOrigin(part.Origin); known && origin.State == member.Closed {
-			p.Watermark = 0 // it stands still for good after its last window
+			p.Watermark = 0 // the watermark of a closed origin never advances after its last window
 		}
 		if sum.add(&p); err != nil {
 			return sum, err
@@ -92,7 +92,7 @@ func (d *Definition) partitionProgress(v *fabric.View, plan *flow.Plan, members 
 	if p.Status, err = Describe(stored); err != nil {
 		return p, err
 	}
-	p.HeldBy = holdIn(stored.State, plan, members)
+	p.HeldBy = watermarkHold(stored.State, plan, members)
 	p.Backlog, p.inputBacklogs, err = d.backlog(v, plan, part, stored.State)
 	return p, err
 }

@@ -52,8 +52,8 @@ func CheckStreamDrop(f *fabric.Fabric, name string) error {
 	return nil
 }
 
-// checkDiscard returns an error that begins with refusal if discarding the state of a pipeline could leave provisional rows.
-func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, refusal string) error {
+// checkDiscard returns an error that begins with errorPrefix if discarding the state of a pipeline could leave provisional rows.
+func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, errorPrefix string) error {
 	stable := f.Core().Stable() // read before the view opens, so that the view has the steps up to it
 	v := f.View()
 	defer closeView(v)
@@ -61,9 +61,9 @@ func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, refusal stri
 	case err != nil:
 		return errcode.From(stream.Translate(err))
 	case open:
-		return errcode.Fail(errcode.BadParameter, "%s while it has provisional rows: deploy it without their queries, and let it run until it has retracted them", refusal)
+		return errcode.Fail(errcode.BadParameter, "%s while it has provisional rows: deploy it without their queries, and let it run until it has retracted them", errorPrefix)
 	case plan.Program.Provisional > 0 && !d.Stopped:
-		return errcode.Fail(errcode.BadParameter, "%s while it can emit provisional rows: stop it first, or deploy it without @App:provisional", refusal)
+		return errcode.Fail(errcode.BadParameter, "%s while it can emit provisional rows: stop it first, or deploy it without @App:provisional", errorPrefix)
 	case plan.Program.Provisional == 0 && !slices.ContainsFunc(d.earlierPrograms(), isProvisional):
 		return nil
 	}
@@ -71,7 +71,7 @@ func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, refusal stri
 	case err != nil:
 		return errcode.From(err)
 	case found && !stable.Covers(stored.Stamp):
-		return errcode.Fail(errcode.BadParameter, "%s while another location may emit provisional rows: try again when all locations have its last deployment", refusal)
+		return errcode.Fail(errcode.BadParameter, "%s while another location may emit provisional rows: try again when all locations have its last deployment", errorPrefix)
 	}
 	return nil
 }
@@ -125,8 +125,8 @@ func retractLocalRows(f *fabric.Fabric, v *fabric.View, stored *fabric.Document)
 	name, _ := value.Lazy(stored.Text).Get("name")
 	out := Output{maxMessageBytes: f.Limits().DocumentBytes}
 	for i := range rows {
-		if row := &rows[i]; !hasLostStream(v, row) && row.Depth < consumer.MaxDepth {
-			m := rowMessage(row, withRevision(nextDepth(row.Depth), name.Str(), partition.Whole().Name, row.Revision))
+		if row := &rows[i]; !retractsInDroppedStream(v, row) && row.Depth < consumer.MaxDepth {
+			m := rowMessage(row, withRevision(nextDepthProperties(row.Depth), name.Str(), partition.Whole().Name, row.Revision))
 			_ = out.publish(row.Into.Target, &m) // if it is too large, so was the provisional row
 		}
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// messageBytes is about the memory of a decoded message without its contents.
-const messageBytes = 128
+// messageOverheadBytes is the approximate memory of a decoded message, excluding its contents.
+const messageOverheadBytes = 128
 
-// reader decodes the batches of a pipeline's inputs for all its partitions at this location, and routes their messages to the key groups.
+// batchReader decodes the batches of a pipeline's inputs for all its partitions at this location, and routes their messages to the key groups.
 // The partitions run round-robin and read the same batches, so a batch stays cached until a whole round has not read it.
-type reader struct {
+type batchReader struct {
 	round, lastRound map[batchID]*routedBatch
 }
 
@@ -39,16 +39,16 @@ func (b *routedBatch) group(g uint32) []*delivery.Message {
 }
 
 // nextRound drops the batches that no partition has read since the last call.
-func (r *reader) nextRound() { r.lastRound, r.round = r.round, nil }
+func (r *batchReader) nextRound() { r.lastRound, r.round = r.round, nil }
 
 // decode returns the messages of a stored batch.
-func (r *reader) decode(streamID string, stored *fabric.Batch, groups uint32) (b *routedBatch, err error) {
+func (r *batchReader) decode(streamID string, stored *fabric.Batch, groups uint32) (b *routedBatch, err error) {
 	id := batchID{streamID, stored.Stamp, subscription.ID{Number: stored.Number, Index: stored.First}, len(stored.Data)}
 	if b = r.round[id]; b != nil {
 		return b, nil
 	}
 	if b = r.lastRound[id]; b == nil {
-		if b, err = route(stored, groups); err != nil {
+		if b, err = routeBatch(stored, groups); err != nil {
 			return nil, err
 		}
 	}
@@ -59,8 +59,8 @@ func (r *reader) decode(streamID string, stored *fabric.Batch, groups uint32) (b
 	return b, nil
 }
 
-// route decodes a batch, and orders its messages by key group with a counting sort.
-func route(stored *fabric.Batch, groups uint32) (*routedBatch, error) {
+// routeBatch decodes a batch, and orders its messages by key group with a counting sort.
+func routeBatch(stored *fabric.Batch, groups uint32) (*routedBatch, error) {
 	r := codec.ReadMessages(bytes.Clone(stored.Data))
 	decoded, groupOf := make([]delivery.Message, 0, r.Messages), make([]uint32, 0, r.Messages)
 	starts := make([]int32, groups+1)

@@ -30,18 +30,19 @@ func (sc Scope) Includes(f *fabric.Fabric) bool {
 	if f.Scope.Region == "" {
 		return !sc.Regional()
 	}
-	return sc.Regional() && scope.Reads(f, sc.input)
+	return sc.Regional() && scope.RunsConsumers(f, sc.input)
 }
 
 // maxRegionalName keeps the name of the subscription within 64 bytes.
 const maxRegionalName = 40
 
-// Subscription names a pipeline's subscription of its input. A region may learn of a drop and a new deployment at once, so there the names differ.
-func (sc Scope) Subscription(owner string) string {
+// Subscription returns the name of a pipeline's subscription to its input. A region may learn of a drop and a new deployment at
+// the same moment, so there the name includes the time of the first deployment.
+func (sc Scope) Subscription(pipelineName string) string {
 	if sc.Regional() {
-		return SubscriptionPrefix + owner + ":" + sc.since
+		return SubscriptionPrefix + pipelineName + ":" + sc.since
 	}
-	return SubscriptionPrefix + owner
+	return SubscriptionPrefix + pipelineName
 }
 
 // ChooseScope returns the scope of a new definition. It refuses a program that regions cannot run, or that their policies forbid.
@@ -83,14 +84,15 @@ func placedInput(f *fabric.Fabric, plan *flow.Plan) (string, *region.Placement) 
 }
 
 // IsOwnStream reports whether a target is a pipeline's stream of faults, log lines or requests.
-func IsOwnStream(owner, target string) bool {
-	return target == owner+FaultsSuffix || target == owner+LogSuffix || target == owner+OutboxSuffix
+func IsOwnStream(pipelineName, target string) bool {
+	return target == pipelineName+FaultsSuffix || target == pipelineName+LogSuffix || target == pipelineName+OutboxSuffix
 }
 
-// globalTargets checks a program against the placements in a parent. For a regional one it returns the global tables and outputs.
-func (sc Scope) globalTargets(parent *fabric.Fabric, owner string, plan *flow.Plan) (map[*pipeline.Stream]export.Content, error) {
+// globalTargets checks a program against the placements of the parent fabric. For a regional pipeline it returns the tables and
+// outputs that live in the parent, each with a description of its rows for the regions' export policies.
+func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *flow.Plan) (map[*pipeline.Stream]export.Content, error) {
 	if !sc.Regional() {
-		return nil, checkUnplaced(parent, owner, plan)
+		return nil, checkUnplaced(parent, pipelineName, plan)
 	}
 	_, input := placedInput(parent, plan)
 	if input == nil {
@@ -100,13 +102,13 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, owner string, plan *flow.Pl
 		return nil, sc.refuse("cannot have %s", reason)
 	}
 	global := map[*pipeline.Stream]export.Content{}
-	for _, s := range Targets(owner, plan.Program) {
+	for _, s := range Targets(pipelineName, plan.Program) {
 		name := cmp.Or(s.ChangesOf, s.Target)
 		coll, exists := parent.Collection(name)
 		switch placement, quoted := scope.Placement(parent, name), errcode.Quote(name); {
-		case IsOwnStream(owner, name) && (placement != nil || s.Table):
+		case IsOwnStream(pipelineName, name) && (placement != nil || s.Table):
 			return nil, sc.refuse("needs the name %s for a stream of its own: choose another name for the pipeline", quoted)
-		case IsOwnStream(owner, name):
+		case IsOwnStream(pipelineName, name):
 		case placement != nil && !scope.Covers(placement, input):
 			return nil, sc.refuse("cannot use %s, which is not placed in all of them", quoted)
 		case placement != nil && name == plan.Program.Late && len(placement.Here) == 0:
@@ -119,7 +121,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, owner string, plan *flow.Pl
 		case s.Output && readsOrChanges(plan.Program, name):
 			return nil, sc.refuse("can either join the global %s or insert into it, and cannot update it: insert into a global stream, and read that with another pipeline", quoted)
 		default:
-			groups, totals := plan.Program.Totals(s)
+			groups, totals := plan.Program.OnlyAggregates(s)
 			global[s] = export.Content{Totals: totals, Groups: groups}
 		}
 	}
@@ -130,8 +132,9 @@ func (sc Scope) refuse(format string, args ...any) error {
 	return errcode.Fail(errcode.PipelineInvalid, "the pipeline runs in the regions of %s, so it %s", errcode.Quote(sc.input), fmt.Sprintf(format, args...))
 }
 
-func checkUnplaced(f *fabric.Fabric, owner string, plan *flow.Plan) error {
-	for _, s := range Targets(owner, plan.Program) {
+// checkUnplaced refuses a non-regional pipeline that uses a stream or collection stored in regions.
+func checkUnplaced(f *fabric.Fabric, pipelineName string, plan *flow.Plan) error {
+	for _, s := range Targets(pipelineName, plan.Program) {
 		if name := cmp.Or(s.ChangesOf, s.Target); scope.Placement(f, name) != nil {
 			return errcode.Fail(errcode.PipelineInvalid, "%s is stored in regions, and only a pipeline that is deployed with a placed input runs there", errcode.Quote(name))
 		}

@@ -26,7 +26,7 @@ import (
 
 // regionTasks is Runner.tasks for a region.
 func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
-	all, err := Defined(r.cfg.Fabric)
+	all, err := ListInherited(r.cfg.Fabric)
 	r.prunePlans(all)
 	var version strings.Builder
 	for _, d := range all {
@@ -73,12 +73,13 @@ func (r *Runner) provision(ctx context.Context, d *Definition) error {
 	return nil
 }
 
+// sweepRegion removes the region's pipeline subscriptions that no definition needs any more.
 func (r *Runner) sweepRegion(ctx context.Context, _ func()) error {
 	obsolete := func() ([]compute.SubscriptionID, error) {
 		stored, storedErr := r.cfg.StoredSubscriptions(SubscriptionPrefix)
-		all, err := Defined(r.cfg.Fabric)
+		all, err := ListInherited(r.cfg.Fabric)
 		return slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool {
-			return !r.isOfPipeline(id) || slices.ContainsFunc(all, func(d Definition) bool { return d.Scope.Subscription(d.Name) == id.Name || d.needsOutbox(id.Name) })
+			return !r.isPipelineSubscription(id) || slices.ContainsFunc(all, func(d Definition) bool { return d.Scope.Subscription(d.Name) == id.Name || d.needsOutbox(id.Name) })
 		}), errors.Join(storedErr, err)
 	}
 	return r.cfg.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error {
@@ -86,8 +87,8 @@ func (r *Runner) sweepRegion(ctx context.Context, _ func()) error {
 	})
 }
 
-// isOfPipeline tells the subscriptions of pipelines from those of clients, which may have the same prefix.
-func (r *Runner) isOfPipeline(id compute.SubscriptionID) bool {
+// isPipelineSubscription reports whether a pipeline owns a subscription. The name is not enough, because clients may use the same prefix.
+func (r *Runner) isPipelineSubscription(id compute.SubscriptionID) bool {
 	s, err := partition.Lookup(stream.NewLog(r.cfg.Fabric, id.Stream, ""), id.Name)
 	return err == nil && s != nil && (s.Spec.Pipeline != "" || strings.HasSuffix(id.Stream, OutboxSuffix))
 }
@@ -101,22 +102,22 @@ type regionStep struct {
 	failed error // set if the step must not commit; end returns it
 }
 
-// beginScope returns the regionStep for the next step, or nil outside regions. It checks the program again after each change of the schema,
+// beginRegionStep returns the regionStep for the next step, or nil outside regions. It checks the program again after each change of the schema,
 // because a collection can be recreated in other regions.
-func (r *pipelineRun) beginScope() (*regionStep, error) {
+func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 	d := &r.program.def
 	if !d.Scope.Regional() && !r.Fabric.Schema().HasPlaced() {
 		return nil, nil
 	}
-	parent, err := scope.Definitions(r.Fabric)
+	parent, err := scope.DefiningFabric(r.Fabric)
 	if err != nil {
 		return nil, err
 	}
-	if current := parent.Schema(); current != r.checked {
+	if current := parent.Schema(); current != r.checkedSchema {
 		if r.global, err = d.Scope.globalTargets(parent, d.Name, r.program.plan); err != nil {
 			return nil, err
 		}
-		r.checked = current
+		r.checkedSchema = current
 	}
 	if !d.Scope.Regional() {
 		return nil, nil
@@ -155,7 +156,7 @@ func (s *regionStep) attach(v *fabric.View, step *flow.Step) {
 		return
 	}
 	step.Write = func(row *flow.Row) error {
-		if s.exports(row) {
+		if s.isExported(row) {
 			return nil
 		}
 		return write(row)
@@ -180,7 +181,7 @@ func (s *regionStep) checkSubject(v *fabric.View, key string) error {
 	return err
 }
 
-// end returns the error for which the step has to be repeated.
+// end closes the view of the parent. It returns the error, if any, because of which the step must not commit.
 func (s *regionStep) end() error {
 	if s == nil {
 		return nil
@@ -189,7 +190,8 @@ func (s *regionStep) end() error {
 	return s.failed
 }
 
-func (s *regionStep) exports(row *flow.Row) bool {
+// isExported reports whether a row goes to a stream or table of the parent fabric.
+func (s *regionStep) isExported(row *flow.Row) bool {
 	if s == nil {
 		return false
 	}
@@ -213,7 +215,7 @@ func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 // export adds a row for a global stream or table to the region's export queue, which carries it to the parent fabric.
 func (o *Output) export(row *flow.Row) error {
 	if o.subjectClosed {
-		return errors.New(consumer.ClosedSubject)
+		return errors.New(consumer.ErasedOrMovedReason)
 	}
 	doc := value.Lazy(row.Text)
 	if _, selected := doc.Get("region"); !selected {
@@ -227,25 +229,25 @@ func (o *Output) export(row *flow.Row) error {
 	return err
 }
 
-// place gives a message its key in a region. It refuses a message that would fail the whole step.
-func (o *Output) place(v *fabric.View, row *flow.Row, m *codec.Message) error {
+// setRegionKey gives a message its key in a region. It refuses a message that would fail the whole step.
+func (o *Output) setRegionKey(v *fabric.View, row *flow.Row, m *codec.Message) error {
 	if o.region == nil {
 		return nil
 	}
 	if o.subjectClosed {
-		return errors.New(consumer.ClosedSubject)
+		return errors.New(consumer.ErasedOrMovedReason)
 	}
-	here := o.region.scope.Region
+	regionName := o.region.scope.Region
 	if len(m.Key) == 0 || row.Into.Sink.Kind != "" {
 		m.Key = []byte(o.subject)
 	}
 	if coll, ok := v.Collection(row.Into.Target); ok && coll.Placement != nil && row.Into.Sink.Kind == "" {
 		if len(m.Key) == 0 && coll.Placement.By != "" {
-			m.Key = []byte(here)
+			m.Key = []byte(regionName)
 		}
 		target, err := coll.Placement.RegionOfValue(value.String(string(m.Key)))
-		if err != nil || target != "" && target != here {
-			return fmt.Errorf("the key of a message for %s does not belong to region %s", errcode.Quote(coll.Name), here)
+		if err != nil || target != "" && target != regionName {
+			return fmt.Errorf("the key of a message for %s does not belong to region %s", errcode.Quote(coll.Name), regionName)
 		}
 	}
 	return o.region.checkSubject(v, string(m.Key))

@@ -26,8 +26,8 @@ type pipelineRun struct {
 	core    *fabric.Core  // the fabric's core at the start; installing a snapshot replaces it and renumbers the batches
 	wake    chan struct{} // holds one element when the next step should not wait
 
-	checked *schema.Schema                      // of the parent, when global was computed
-	global  map[*pipeline.Stream]export.Content // Scope.globalTargets
+	checkedSchema *schema.Schema                      // the parent's schema when global was computed
+	global        map[*pipeline.Stream]export.Content // Scope.globalTargets
 }
 
 // runPipeline implements compute.Task.Run for a definition.

@@ -39,7 +39,7 @@ func retryPolicy() backoff.Policy {
 type Runner struct {
 	cfg        Config
 	supervisor *compute.Supervisor
-	plans      sync.Map // the cache of Plan: program text -> compiled
+	plans      sync.Map // the cache of Plan: program text -> compileResult
 }
 
 // New returns a runner that has not started.
@@ -119,7 +119,8 @@ func (r *Runner) sourcesTask(d Definition) compute.Task {
 	}}
 }
 
-// listComplete is List for callers that take a missing definition for a dropped one. A fabric is empty while it receives a snapshot.
+// listComplete is List for callers that treat a missing definition as dropped. complete is false if the list cannot be trusted,
+// because a fabric is empty while it receives a snapshot.
 func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error) {
 	core := f.Core()
 	all, err = List(f)

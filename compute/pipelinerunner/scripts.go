@@ -19,9 +19,9 @@ import (
 
 // Limits of the JavaScript of a program, besides those of the sandbox for each call.
 const (
-	scriptStepTime   = 100 * time.Millisecond // after this much time in scripts, a step takes no further event and yields the CPU
-	scriptEventTime  = 10 * time.Second       // of computing, for an event that causes many calls
-	maxArgumentBytes = 4 << 20
+	maxScriptStepTime  = 100 * time.Millisecond // after this much time in scripts, a step takes no further event and yields the CPU
+	maxScriptEventTime = 10 * time.Second       // limits the total CPU time of the calls that one event causes
+	maxArgumentBytes   = 4 << 20
 )
 
 // scriptCalls runs the JavaScript functions of a program during one step.
@@ -32,8 +32,8 @@ type scriptCalls struct {
 	declared  []pipeline.Script
 	functions map[string]*sandbox.Function
 
-	elapsed, computed time.Duration
-	err               error // the sandbox has failed for a reason unrelated to the event, so the step must not be committed
+	elapsed, cpuTime time.Duration
+	err              error // the sandbox has failed for a reason unrelated to the event, so the step must not be committed
 }
 
 // attachScripts lets a step call the functions of a program. The caller checks the field err after the step.
@@ -41,7 +41,7 @@ func attachScripts(ctx context.Context, env *compute.Env, name string, program *
 	s := &scriptCalls{ctx: ctx, env: env, pipeline: name, declared: program.Scripts}
 	if len(s.declared) > 0 {
 		s.functions = map[string]*sandbox.Function{}
-		step.Script, step.Overdue = s.call, func() bool { return s.err != nil || s.elapsed >= scriptStepTime }
+		step.Script, step.Overdue = s.call, func() bool { return s.err != nil || s.elapsed >= maxScriptStepTime }
 	}
 	return s
 }
@@ -65,27 +65,27 @@ func (s *scriptCalls) call(name string, args []value.Value) ([]byte, error) {
 		return nil, fmt.Errorf("the program declares no function %s", name)
 	case len(event) > maxArgumentBytes:
 		return nil, fmt.Errorf("the arguments of %s have %d bytes, at most %d are allowed", name, len(event), maxArgumentBytes)
-	case s.computed > scriptEventTime:
-		return nil, fmt.Errorf("functions have computed for more than %s for one event: call %s for fewer rows", scriptEventTime, name)
+	case s.cpuTime > maxScriptEventTime:
+		return nil, fmt.Errorf("functions have computed for more than %s for one event: call %s for fewer rows", maxScriptEventTime, name)
 	}
 	if s.functions[name] == nil {
 		s.functions[name] = scriptFunction(s.env, s.pipeline, &s.declared[i])
 	}
 	start := s.env.Clock.Monotonic()
 	result, err := s.env.Sandbox.Run(s.ctx, s.functions[name], event, scriptHost{})
-	s.elapsed, s.computed = s.elapsed+s.env.Clock.Monotonic()-start, s.computed+result.Time
+	s.elapsed, s.cpuTime = s.elapsed+s.env.Clock.Monotonic()-start, s.cpuTime+result.Time
 	if err == nil {
 		return result.Value, nil
 	}
-	byCode, err := scriptError(s.ctx, name, err)
-	if !byCode {
+	causedByScript, err := scriptError(s.ctx, name, err)
+	if !causedByScript {
 		s.err = err
 	}
 	return nil, err
 }
 
 // scriptError describes an error of the sandbox, and reports whether the function has caused it.
-func scriptError(ctx context.Context, name string, cause error) (byCode bool, err error) {
+func scriptError(ctx context.Context, name string, cause error) (causedByScript bool, err error) {
 	var thrown *quickjs.Error
 	switch {
 	case ctx.Err() != nil:
@@ -101,8 +101,8 @@ func scriptError(ctx context.Context, name string, cause error) (byCode bool, er
 func CheckScripts(ctx context.Context, env compute.Env, program *pipeline.Program) error {
 	for i := range program.Scripts {
 		if _, err := env.Sandbox.Run(ctx, scriptFunction(&env, "", &program.Scripts[i]), nil, scriptHost{}); err != nil {
-			byCode, err := scriptError(ctx, program.Scripts[i].Name, err)
-			if byCode {
+			causedByScript, err := scriptError(ctx, program.Scripts[i].Name, err)
+			if causedByScript {
 				return errcode.Fail(errcode.PipelineInvalid, "%v", err)
 			}
 			return errcode.From(err)

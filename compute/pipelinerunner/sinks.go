@@ -23,10 +23,10 @@ import (
 
 // publishRow publishes a row to its stream, or to the stream behind its sink. m is the row as a message.
 func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) error {
-	if o.region.exports(row) {
+	if o.region.isExported(row) {
 		return o.export(row)
 	}
-	if err := o.place(v, row, m); err != nil {
+	if err := o.setRegionKey(v, row, m); err != nil {
 		return err
 	}
 	sink, doc := &row.Into.Sink, value.Lazy(row.Text)
@@ -41,7 +41,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 		}
 		return o.publishCall(row, m, value.Object(value.Member{Name: "parameters", Value: doc}, value.Member{Name: "worker", Value: value.String(sink.Target)}))
 	case pipeline.ToMQTT:
-		topic, err := expand(sink.Target, doc, topicLevel)
+		topic, err := expandTemplate(sink.Target, doc, checkTopicLevel)
 		if err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func (o *Output) publishCall(row *flow.Row, m *codec.Message, content value.Valu
 
 // sinkRequest returns the request that an http sink sends for a row.
 func sinkRequest(sink *pipeline.Sink, row value.Value) (requests.Request, error) {
-	address, err := expand(sink.Target, row, addressPart)
+	address, err := expandTemplate(sink.Target, row, escapeURLPart)
 	if err != nil {
 		return requests.Request{}, err
 	}
@@ -101,8 +101,8 @@ func sinkRequest(sink *pipeline.Sink, row value.Value) (requests.Request, error)
 	return requests.Read(address, options)
 }
 
-// expand replaces each {{field}} of a template by that field of a row. escape checks and encodes a value; inQuery reports that it follows a "?".
-func expand(template string, row value.Value, escape func(text string, inQuery bool) (string, error)) (string, error) {
+// expandTemplate replaces each {{field}} of a template by that field of a row. escape checks and encodes a value; inQuery reports that it follows a "?".
+func expandTemplate(template string, row value.Value, escape func(text string, inQuery bool) (string, error)) (string, error) {
 	var b strings.Builder
 	for {
 		before, rest, found := strings.Cut(template, "{{")
@@ -121,16 +121,16 @@ func expand(template string, row value.Value, escape func(text string, inQuery b
 	}
 }
 
-// topicLevel refuses a value that is not exactly one level of an MQTT topic.
-func topicLevel(text string, _ bool) (string, error) {
+// checkTopicLevel refuses a value that is not exactly one level of an MQTT topic.
+func checkTopicLevel(text string, _ bool) (string, error) {
 	if text == "" || strings.ContainsAny(text, "/+#\x00") || !utf8.ValidString(text) {
 		return "", fmt.Errorf("%s cannot be a level of a topic", errcode.Quote(text))
 	}
 	return text, nil
 }
 
-// addressPart escapes a value for a URL, and refuses a path segment that would lead to another path.
-func addressPart(text string, inQuery bool) (string, error) {
+// escapeURLPart escapes a value for a URL, and refuses a path segment that would lead to another path.
+func escapeURLPart(text string, inQuery bool) (string, error) {
 	if inQuery {
 		return url.QueryEscape(text), nil
 	}

@@ -28,7 +28,7 @@ type record struct {
 
 // tableInfo describes the state table of a partition.
 type tableInfo struct {
-	name    string       // that of the partition which began the table; later incarnations of its location continue it
+	name    string       // the name of the partition that created the table; later incarnations of its location keep using it
 	localAt clock.Origin // the only location that has the cells, with @App:state('local'); 0 otherwise
 	bytes   int64
 	steps   uint64 // makes each record differ from the one before, so that a writer notices the steps of others

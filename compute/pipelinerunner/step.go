@@ -24,7 +24,7 @@ type partitionRun struct {
 	*pipelineRun
 	processor    *Processor
 	owned        *partition.Owned        // nil with the placement "everywhere"
-	subscription *partition.Subscription // likewise
+	subscription *partition.Subscription // nil with the placement "everywhere"
 	record       []byte                  // what the partition has stored, as far as the processor knows
 	idleUntil    time.Duration           // before this monotonic time, only the partition's own messages cause a step
 
@@ -41,23 +41,23 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
 		return idleInterval, err
 	}
-	wake := r.needsWatermark() && r.Fabric.IdleAlone()  // the watermark of such a fabric stands still until its next commit
-	r.processor.unstored = r.processor.unstored || wake // forces that commit
+	forceCommit := r.needsWatermark() && r.Fabric.IdleAlone()  // the watermark of such a fabric stands still until its next commit
+	r.processor.unstored = r.processor.unstored || forceCommit // forces that commit
 	turn, end := r.DB.Turn(ctx)
 	defer end(0)
 	more, err := r.process(ctx, turn)
 	if err != nil || more {
 		return 0, err
 	}
-	if wake {
-		return min(r.processor.wait(), time.Second), nil // that wait was computed from the old watermark
+	if forceCommit {
+		return min(r.processor.nextStepDelay(), time.Second), nil // that wait was computed from the old watermark
 	}
-	return r.processor.wait(), nil
+	return r.processor.nextStepDelay(), nil
 }
 
 // needsWatermark reports whether, by the wall clock, a window is due before the step after the next.
 func (r *partitionRun) needsWatermark() bool {
-	wait := r.processor.run.Wait()
+	wait := r.processor.run.MillisUntilDue()
 	return wait > 0 && r.processor.horizon.upto+wait <= r.Clock.WallMs()+2*idleInterval.Milliseconds()
 }
 
@@ -65,7 +65,7 @@ func (r *partitionRun) needsWatermark() bool {
 func (r *partitionRun) read(ctx context.Context) error {
 	_, r.processor.members = r.Fabric.Membership()
 	upto := int64(0)
-	if r.processor.needsTime() {
+	if r.processor.needsUpto() {
 		upto = r.publishedUpto() // read before the view opens, so that the view has all messages up to that time
 	}
 	if r.owned != nil {
@@ -141,7 +141,7 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 	if err != nil {
 		return false, err
 	}
-	if r.processor.region, err = r.beginScope(); err != nil {
+	if r.processor.region, err = r.beginRegionStep(); err != nil {
 		closeView(v)
 		return false, err
 	}

@@ -23,9 +23,9 @@ type subscriptionRun struct {
 	watches      map[string]*partition.Watch // by the name of an input without a subscription
 	closed       atomic.Bool                 // until it is set, this location keeps its partitions
 
-	nextAssign time.Duration // the earliest time of the next assign
-	nextPoll   time.Duration // the earliest time of the next pollInputs
-	pollOwed   bool          // the last pollInputs came before nextPoll and was skipped
+	nextAssign  time.Duration // the earliest time of the next updateAssignment
+	nextPoll    time.Duration // the earliest time of the next pollInputs
+	pollSkipped bool          // the last pollInputs came before nextPoll and was skipped
 }
 
 func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, error) {
@@ -59,7 +59,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 // close lets other locations take the partitions.
 func (s *subscriptionRun) close() {
 	s.closed.Store(true)
-	s.set.Idle()
+	s.set.NotifyIdle()
 }
 
 func (s *subscriptionRun) busy() bool { return !s.closed.Load() }
@@ -69,7 +69,7 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	if err := s.subscription.Verify(); err != nil {
 		return 0, err
 	}
-	parts, partial := s.round()
+	parts, partial := s.nextPartitions()
 	if !partial {
 		delay = idleInterval
 	}
@@ -80,22 +80,22 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 		}
 		delay = min(delay, next)
 	}
-	s.assign()
+	s.updateAssignment()
 	if err := s.set.Poll(s.wake); err != nil {
 		return 0, err
 	}
 	if err := s.pollInputs(); err != nil {
 		return 0, err
 	}
-	if s.waiting() {
+	if s.mayNeedTakeover() {
 		delay = min(delay, partition.PollInterval)
 	}
 	return delay, nil
 }
 
-// round lists the partitions to step next. While some key groups have pending events, it lists only those and sets partial.
+// nextPartitions lists the partitions to step next. While some key groups have pending events, it lists only those and sets partial.
 // That keeps the key groups at the same position, so they share decoded batches.
-func (s *subscriptionRun) round() (parts []partition.Partition, partial bool) {
+func (s *subscriptionRun) nextPartitions() (parts []partition.Partition, partial bool) {
 	all := s.subscription.Partitions()
 	for _, part := range all {
 		if run := s.owned[part.Name]; run != nil && part.Origin == 0 && run.processor.Pending() > 0 && run.processor.notBefore <= s.Clock.Monotonic() {
@@ -108,14 +108,14 @@ func (s *subscriptionRun) round() (parts []partition.Partition, partial bool) {
 	return parts, true
 }
 
-// waiting reports whether a partition at another location may have a backlog that this location has to take over.
-func (s *subscriptionRun) waiting() bool {
+// mayNeedTakeover reports whether a partition at another location may have a backlog that this location has to take over.
+func (s *subscriptionRun) mayNeedTakeover() bool {
 	for _, w := range s.watches {
-		if w.Waiting() {
+		if w.NeedsPoll() {
 			return true
 		}
 	}
-	return s.pollOwed || s.set.Waiting()
+	return s.pollSkipped || s.set.NeedsPoll()
 }
 
 // stepPartition does a step of a partition if this location owns it.
@@ -135,7 +135,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 	if owns {
 		delay, err = s.stepOwned(ctx, part)
 	}
-	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.Replaced() { // another location has it
+	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() { // another location has it
 		delete(s.owned, part.Name)
 		return idleInterval, nil
 	}
@@ -166,7 +166,7 @@ func (s *subscriptionRun) pollInputs() error {
 	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 {
 		return nil
 	}
-	if s.pollOwed = now < s.nextPoll; s.pollOwed {
+	if s.pollSkipped = now < s.nextPoll; s.pollSkipped {
 		return nil
 	}
 	s.nextPoll = now + partition.PollInterval
@@ -179,7 +179,7 @@ func (s *subscriptionRun) pollInputs() error {
 			return err
 		}
 		if preferred := s.set.Preferred(part); status.Term == "" && (preferred == self || preferred == 0) && s.mayOwn(part) {
-			s.set.Request(part, s.wake)
+			s.set.RequestClaim(part, s.wake)
 			return nil
 		}
 	}
@@ -219,7 +219,7 @@ func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Durati
 			return false, err
 		}
 		if watch.Due(part, checkpointIn(coll.ID(), positions, s.program.starts), now, s.set.Preferred(part) == self) {
-			s.set.Request(part, s.wake)
+			s.set.RequestClaim(part, s.wake)
 			return true, nil
 		}
 	}

@@ -9,41 +9,41 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// maxLookup limits the documents that an index returns for one row. It is one more than a row may join, so that flow sees the excess.
-const maxLookup = 10_001
+// maxLookupDocuments limits the documents that an index returns for one row. It is one more than a row may join, so that flow sees the excess.
+const maxLookupDocuments = 10_001
 
 // Tables finds the documents that a program joins.
 type Tables struct{ View *fabric.View }
 
-// servesJoin reports whether an index, once it is built, finds all documents with a value of a field.
-func servesJoin(index *fabric.Index, field string) bool {
+// supportsJoin reports whether an index, once it is built, finds all documents with a value of a field.
+func supportsJoin(index *fabric.Index, field string) bool {
 	return index.Fields[0] == field && (!index.Sparse || len(index.Fields) == 1) && slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type)
 }
 
 // Find implements flow.Step.Find.
 func (t Tables) Find(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
-	served := func(d fabric.Document) bool { return visit(value.Lazy(d.AppendServed(nil))) }
+	visitDocument := func(d fabric.Document) bool { return visit(value.Lazy(d.AppendServed(nil))) }
 	switch field {
 	case "":
-		return true, t.View.Each(table, "", false, served)
+		return true, t.View.Each(table, "", false, visitDocument)
 	case flow.KeysAfter:
-		return true, t.View.Each(table, want.Str(), false, served)
+		return true, t.View.Each(table, want.Str(), false, visitDocument)
 	case "_key":
 		d, found, err := t.View.Get(table, want.Str())
 		if found && err == nil {
-			served(d)
+			visitDocument(d)
 		}
 		return true, err
 	}
 	c, _ := t.View.Collection(table)
 	for i := 0; c != nil && i < len(c.Indexes); i++ {
 		index := &c.Indexes[i]
-		if !index.Ready || !servesJoin(index, field) {
+		if !index.Ready || !supportsJoin(index, field) {
 			continue
 		}
-		found, err := t.View.Lookup(table, index.Name, []value.Value{want}, maxLookup)
+		found, err := t.View.Lookup(table, index.Name, []value.Value{want}, maxLookupDocuments)
 		for _, d := range found {
-			if !served(d) {
+			if !visitDocument(d) {
 				break
 			}
 		}

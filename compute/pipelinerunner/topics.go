@@ -32,7 +32,7 @@ func HasTopicSource(f *fabric.Fabric) (bool, error) {
 	}), err
 }
 
-// skippedTopics warns of the sources that skip messages of a trial.
+// skippedTopics returns a warning for each source whose topic filter skips some messages of a dry run.
 func skippedTopics(plan *flow.Plan, events []flow.Event) (warnings []string) {
 	for i, in := range plan.Inputs {
 		row := make([]value.Value, len(in.Fields))

@@ -19,24 +19,24 @@ import (
 type Trial struct {
 	Reads    string   // see InputNames
 	Writes   []string // see OutputNames
-	Rows     []TriedRow
-	Faults   []TriedFault
+	Rows     []TrialRow
+	Faults   []TrialFault
 	Late     int64    // events that came after their window had closed
-	Omitted  int      // rows beyond trialBytes
+	Omitted  int      // the number of rows beyond maxTrialBytes
 	Warnings []string // effects of a deployment that its author may not expect
 	bytes    int
 }
 
-// TriedRow is a row that the program would have written.
-type TriedRow struct {
+// TrialRow is a row that the program would have written.
+type TrialRow struct {
 	Into  string // a stream, or with Table a collection
 	Table bool
 	Time  int64 // its event time, in Unix milliseconds
 	Text  []byte
 }
 
-// TriedFault is a message that the program cannot handle, or with Message -1 a row that it cannot make.
-type TriedFault struct {
+// TrialFault is a message that the program cannot handle or, if Message is -1, a row that it cannot compute.
+type TrialFault struct {
 	Message int
 	Error   string
 }
@@ -62,7 +62,7 @@ type TrialMessage struct {
 
 const (
 	trialStepMessages = 20      // the messages between two checks for cancellation
-	trialBytes        = 1 << 20 // of the rows that a trial keeps
+	maxTrialBytes     = 1 << 20 // limits the total size of the rows that a trial keeps
 )
 
 // trialHorizon is how far a trial advances the time, in milliseconds. By then all windows have closed and all patterns have timed out.
@@ -117,13 +117,13 @@ func absentFields(plan *flow.Plan, events []flow.Event) (warnings []string) {
 				absent = append(absent, f)
 			}
 		}
-		tried := false
+		sawObject := false
 		for _, e := range events {
 			if e.Input != i {
 				continue
 			}
 			if doc, err := value.Parse(e.Payload, value.DefaultLimits); err == nil && doc.Kind() == value.KindObject {
-				tried = true
+				sawObject = true
 				absent = slices.DeleteFunc(absent, func(f pipeline.Field) bool { _, ok := doc.Get(f.Name); return ok })
 			}
 		}
@@ -131,7 +131,7 @@ func absentFields(plan *flow.Plan, events []flow.Event) (warnings []string) {
 		for _, f := range absent {
 			names = append(names, f.Name)
 		}
-		if tried && len(names) > 0 {
+		if sawObject && len(names) > 0 {
 			warnings = append(warnings, "no message of "+in.Target+" has these fields, so they are null: "+strings.Join(names, ", "))
 		}
 	}
@@ -169,17 +169,17 @@ func inputOf(plan *flow.Plan, m *TrialMessage) (int, error) {
 func (t *Trial) add(r flow.Result, first int) {
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		if t.bytes += len(row.Text); t.bytes > trialBytes {
+		if t.bytes += len(row.Text); t.bytes > maxTrialBytes {
 			t.Omitted++
 			continue
 		}
-		t.Rows = append(t.Rows, TriedRow{Into: row.Into.Target, Table: row.Into.Table, Time: row.Time, Text: row.Text})
+		t.Rows = append(t.Rows, TrialRow{Into: row.Into.Target, Table: row.Into.Table, Time: row.Time, Text: row.Text})
 	}
 	for _, f := range r.Faults {
 		if f.Event >= 0 {
 			f.Event += first
 		}
-		t.Faults = append(t.Faults, TriedFault{f.Event, f.Err.Error()})
+		t.Faults = append(t.Faults, TrialFault{f.Event, f.Err.Error()})
 	}
 }
 

@@ -16,7 +16,7 @@ func Warnings(v *fabric.View, program *pipeline.Program) []string {
 	return append(joinWarnings(v, program), sinkWarnings(v, program)...)
 }
 
-// joinWarnings warns of joins without an index whose table is too large for that, or more than half as large.
+// joinWarnings warns of each join without an index whose table exceeds the scan limit, or half of it.
 func joinWarnings(v *fabric.View, program *pipeline.Program) (warnings []string) {
 	for _, s := range program.Streams {
 		coll, exists := v.Collection(s.Target)
@@ -52,7 +52,7 @@ func indexAdvice(coll *fabric.Collection, field string) string {
 	}
 	advice := fmt.Sprintf("create one with `selvedge index create %s %s`", coll.Name, field)
 	for i := range coll.Indexes {
-		if index := &coll.Indexes[i]; servesJoin(index, field) {
+		if index := &coll.Indexes[i]; supportsJoin(index, field) {
 			if index.Ready {
 				return ""
 			}

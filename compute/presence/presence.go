@@ -42,9 +42,9 @@ type Rooms struct {
 
 	mu           sync.Mutex
 	machine      *room.Machine
-	guests       map[string]map[string]*Guest // of this location, by room and id
-	data         int                          // their bytes, for maxDataBytes
-	shared       int                          // how many of them are not local
+	guests       map[string]map[string]*Guest // the guests at this location, by room and id
+	dataBytes    int                          // their bytes, for maxDataBytes
+	sharedGuests int                          // how many of them other locations can see
 	peers        map[string]bool              // the reachable locations
 	cancelRepair context.CancelFunc           // set while a repair is pending
 	work         sync.WaitGroup
@@ -85,7 +85,7 @@ type Guest struct {
 	rooms *Rooms
 	room  string
 	local bool // other locations do not learn of the guest
-	size  int  // its share of Rooms.data
+	size  int  // its share of Rooms.dataBytes
 
 	// Guarded by the mutex of the rooms.
 	wake      chan struct{} // holds one element while there may be something to read
@@ -97,8 +97,8 @@ type Guest struct {
 
 // event is an entry of a mailbox. Guests share its JSON text.
 type event struct {
-	text    []byte
-	message bool
+	text      []byte
+	isMessage bool // a broadcast message, as opposed to a join, change or leave
 }
 
 // Enter adds a guest. Data is JSON text, or empty. Other locations do not learn of a local guest.
@@ -117,7 +117,7 @@ func (r *Rooms) Enter(name string, data json.RawMessage, local bool) (*Guest, er
 	}
 	r.guests[name][g.ID] = g
 	if !local {
-		if r.shared++; r.shared == 1 && r.OnShared != nil {
+		if r.sharedGuests++; r.sharedGuests == 1 && r.OnShared != nil {
 			r.OnShared()
 		}
 	}
@@ -129,7 +129,7 @@ func (r *Rooms) Enter(name string, data json.RawMessage, local bool) (*Guest, er
 func (r *Rooms) HasSharedGuests() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.shared > 0
+	return r.sharedGuests > 0
 }
 
 // Change replaces the data of the guest.
@@ -147,10 +147,10 @@ func (r *Rooms) setData(g *Guest, data json.RawMessage) error {
 		return ErrClosed
 	}
 	size := len(g.room) + len(g.ID) + len(data)
-	if r.data+size-g.size > maxDataBytes {
+	if r.dataBytes+size-g.size > maxDataBytes {
 		return ErrFull
 	}
-	r.data, g.size = r.data+size-g.size, size
+	r.dataBytes, g.size = r.dataBytes+size-g.size, size
 	r.apply(r.machine.Enter(g.room, room.Guest{ID: g.ID, Data: data}, g.local))
 	return nil
 }
@@ -167,13 +167,13 @@ func (g *Guest) Leave() {
 		delete(r.guests, g.room)
 	}
 	if !g.local {
-		r.shared--
+		r.sharedGuests--
 	}
-	r.data -= g.size
+	r.dataBytes -= g.size
 	r.apply(r.machine.Leave(g.room, g.ID))
 }
 
-// Broadcast sends a message, which is JSON text, to all guests of a room except the sender.
+// Broadcast sends a message, which is JSON text, to all guests of a room except the sender. If local is set, it stays at this location.
 func (r *Rooms) Broadcast(name, from string, message json.RawMessage, local bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -285,26 +285,26 @@ func encode(body any) []byte {
 
 // enqueue puts an event into the mailbox. A full mailbox is emptied; the guest then receives the number of lost messages and a
 // new list of guests.
-func (g *Guest) enqueue(text []byte, message bool) {
-	if !message && g.needsList {
+func (g *Guest) enqueue(text []byte, isMessage bool) {
+	if !isMessage && g.needsList {
 		return
 	}
 	if len(g.events) == maxMailboxEvents || g.bytes+len(text) > maxMailboxBytes {
 		for _, e := range g.events {
-			g.countMissed(e.message)
+			g.countMissed(e.isMessage)
 		}
 		g.events, g.bytes, g.needsList = nil, 0, true
 	}
 	if g.needsList && g.missed > 0 {
-		g.countMissed(message)
+		g.countMissed(isMessage)
 		return
 	}
-	g.events, g.bytes = append(g.events, event{text, message}), g.bytes+len(text)
+	g.events, g.bytes = append(g.events, event{text, isMessage}), g.bytes+len(text)
 	g.signal()
 }
 
-func (g *Guest) countMissed(message bool) {
-	if message {
+func (g *Guest) countMissed(isMessage bool) {
+	if isMessage {
 		g.missed++
 	}
 }

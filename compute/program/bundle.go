@@ -19,17 +19,17 @@ import (
 // CheckSource checks the size of code, and its source map if it is a bundle.
 func CheckSource(language, source, sourceMap string) error {
 	if sourceMap == "" {
-		if len(source) == 0 || len(source) > function.SourceBytes && language != function.WebAssembly {
-			return errcode.Fail(errcode.BadParameter, "the code has %d bytes: want 1 to %d", len(source), function.SourceBytes)
+		if len(source) == 0 || len(source) > function.MaxSourceBytes && language != function.WebAssembly {
+			return errcode.Fail(errcode.BadParameter, "the code has %d bytes: want 1 to %d", len(source), function.MaxSourceBytes)
 		}
 		return nil
 	}
 	if language != "" {
 		return errcode.Fail(errcode.BadParameter, "sourceMap belongs to bundled JavaScript, but language is %s: omit one of them", language)
 	}
-	stored := func(text string) int { return len(value.AppendJSON(nil, value.String(text))) }
-	if code, mapped := stored(source), stored(sourceMap); max(code, mapped) > function.BundleBytes {
-		return errcode.Fail(errcode.BadParameter, "the bundle has %d bytes and its source map %d, and each may have %d: import fewer or smaller packages", code, mapped, function.BundleBytes)
+	storedSize := func(text string) int { return len(value.AppendJSON(nil, value.String(text))) }
+	if code, mapped := storedSize(source), storedSize(sourceMap); max(code, mapped) > function.MaxBundleBytes {
+		return errcode.Fail(errcode.BadParameter, "the bundle has %d bytes and its source map %d, and each may have %d: import fewer or smaller packages", code, mapped, function.MaxBundleBytes)
 	}
 	if _, err := typescript.ParseBundleMap(sourceMap); err != nil {
 		return errcode.Fail(errcode.BadParameter, "sourceMap: %v", err)
@@ -87,11 +87,11 @@ func (p *Program) mapBundle(ctx context.Context, r quickjs.Result, err error) (q
 	if thrown == nil {
 		return r, err
 	}
-	stack, place := sourceMap.RewritePositions(p.Name, thrown.Stack)
-	if place.Line == 0 {
-		place, _ = sourceMap.Find(thrown.Line, thrown.Column)
+	stack, position := sourceMap.RewritePositions(p.Name, thrown.Stack)
+	if position.Line == 0 {
+		position, _ = sourceMap.Find(thrown.Line, thrown.Column)
 	}
 	mapped := *thrown
-	mapped.Stack, mapped.File, mapped.Line, mapped.Column = stack, place.File, place.Line, place.Column
+	mapped.Stack, mapped.File, mapped.Line, mapped.Column = stack, position.File, position.Line, position.Column
 	return r, &mapped
 }

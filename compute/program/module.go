@@ -47,7 +47,7 @@ func unpackModule(text string) (string, error) {
 	return string(code), nil
 }
 
-// EncodedModule returns a stored module in base64, as a deployment gives it.
+// EncodedModule converts a stored, compressed module back to the plain base64 in which it was deployed.
 func EncodedModule(stored string) (string, error) {
 	code, err := unpackModule(stored)
 	return base64.StdEncoding.EncodeToString([]byte(code)), err

@@ -14,7 +14,8 @@ var (
 	handlerScript string
 )
 
-// The host calls that only actions (functions that run several transactions and may wait) make. Package action answers them.
+// The names of the host calls ("asks") that only actions make. An action is a function that runs several transactions and may
+// wait. Package action answers these calls.
 const (
 	AskCommit   = actionPrefix + "commit"
 	AskRollback = actionPrefix + "rollback"
@@ -31,8 +32,8 @@ func MayWait(method string) bool {
 	return method == AskWait || method == AskCommit || method == AskRollback
 }
 
-// askAsAction makes a host call that does not count as a use of the database. handled is false for other calls.
-func (i *Instance) askAsAction(method string, arguments []byte) (answer []byte, handled bool) {
+// actionHostCall makes one of the host calls above, which do not count towards Limits.HostCalls. handled is false for other calls.
+func (i *Instance) actionHostCall(method string, arguments []byte) (answer []byte, handled bool) {
 	if !i.action || !strings.HasPrefix(method, actionPrefix) {
 		return nil, false
 	}
@@ -54,7 +55,7 @@ func (i *Instance) runEventLoop() error {
 		if err := i.runJobs(); err != nil || !i.action || i.current.stopped {
 			return err
 		}
-		if waited, err := i.doWithoutValue("wait"); err != nil || len(waited) == 0 {
+		if waited, err := i.runCommandWithoutValue("wait"); err != nil || len(waited) == 0 {
 			return err
 		}
 	}
@@ -62,28 +63,28 @@ func (i *Instance) runEventLoop() error {
 
 // endAction discards an instance whose call has left requests or timers, because the module may have kept their promises.
 func (i *Instance) endAction() {
-	if left, err := i.doWithoutValue("end"); err != nil || len(left) > 0 {
+	if left, err := i.runCommandWithoutValue("end"); err != nil || len(left) > 0 {
 		i.broken = true
 	}
 }
 
-func (i *Instance) doWithoutValue(method string) ([]byte, error) {
-	empty, err := i.string(nil)
+func (i *Instance) runCommandWithoutValue(method string) ([]byte, error) {
+	empty, err := i.makeString(nil)
 	if err != nil {
 		return nil, err
 	}
-	return i.do(method, empty)
+	return i.runCommand(method, empty)
 }
 
-// adopt hands the exports of the module to the prelude, and adds the adapter if they are a fetch handler.
-func (i *Instance) adopt(exports uint32) error {
-	isHandler, err := i.do("load", exports)
+// loadExports hands the exports of the module to prelude.js, and installs the adapter (handler.js) if they are a fetch handler.
+func (i *Instance) loadExports(exports uint32) error {
+	isHandler, err := i.runCommand("load", exports)
 	if err != nil || len(isHandler) == 0 {
 		return err
 	}
 	adapter, err := i.eval("selvedge", handlerScript, asScript)
 	if err == nil {
-		_, err = i.do("adapt", adapter)
+		_, err = i.runCommand("adapt", adapter)
 	}
 	return err
 }

@@ -1,9 +1,10 @@
 // Package quickjs runs JavaScript functions in a sandbox: the QuickJS engine, compiled to
 // WebAssembly and run by wazero.
 //
-// The prelude (prelude.js) runs in each instance before the function. Go drives it by command names such as "load" and "call" (Instance.enter).
-// A host call, or "ask", is a request from JavaScript to the Host. Addresses are offsets in the WebAssembly memory, and QTS_* are the engine's exports.
-// "Strict" is the deployment option Options.Strict, not JavaScript's strict mode.
+// The prelude (prelude.js) runs in each instance before the function. Go drives it by command names such as "load" and "call"
+// (Instance.callPrelude). A host call, or "ask", is a request from JavaScript to the Host. Addresses are offsets in the
+// WebAssembly memory, and QTS_* are the engine's exports. "Strict" is the deployment option Options.Strict, not JavaScript's
+// strict mode.
 //
 // # Guarantees
 //

@@ -58,8 +58,8 @@ func (e *Error) Error() string {
 	return text
 }
 
-// describe converts a thrown value to an Error.
-func (i *Instance) describe(thrown uint32) error {
+// errorFromThrown converts a thrown value to an Error.
+func (i *Instance) errorFromThrown(thrown uint32) error {
 	t := &i.current
 	stopped, canceled := t.stopped, t.caller.Err() != nil
 	t.caller, t.stopped, t.limit = context.Background(), false, t.limit+describeExtraTime
@@ -68,13 +68,13 @@ func (i *Instance) describe(thrown uint32) error {
 		Reply                               *Reply
 	}
 	i.memory = i.limits.Memory + describeExtraMemory
-	text, rethrown, err := i.enter("describe", thrown)
+	text, rethrown, err := i.callPrelude("describe", thrown)
 	if i.memory = i.limits.Memory; err == nil && rethrown == 0 {
 		err = json.Unmarshal(text, &found)
 	}
 	e := &Error{Name: found.Name, Message: found.Message, Stack: withoutPrelude(found.Stack), Code: found.Code, MovedTo: found.MovedTo}
 	e.Line, e.Column = firstPosition(e.Stack)
-	e.Message += advice(e.Message)
+	e.Message += missingGlobalHint(e.Message)
 	switch {
 	case canceled:
 		e.Reason, e.Message = Canceled, "the function was stopped, as its caller waits no longer"
@@ -91,8 +91,8 @@ func (i *Instance) describe(thrown uint32) error {
 
 var missingPattern = regexp.MustCompile(`^'(\w+)' is not defined$`)
 
-// advice suggests the replacement for a global that other runtimes have and functions lack.
-func advice(message string) string {
+// missingGlobalHint suggests the replacement for a global that other runtimes have and functions lack.
+func missingGlobalHint(message string) string {
 	const oneFile = ": a function is one file; selvedge fn deploy bundles it with what it imports"
 	if strings.HasPrefix(message, "could not load module ") {
 		return oneFile
@@ -121,8 +121,8 @@ func advice(message string) string {
 	return ""
 }
 
-// failed marks the instance broken and wraps an error of the engine.
-func (i *Instance) failed(err error) error {
+// markBroken marks the instance broken and wraps an error of the engine.
+func (i *Instance) markBroken(err error) error {
 	i.broken = true
 	if engineErr := (*Error)(nil); errors.As(err, &engineErr) {
 		return err
@@ -142,12 +142,12 @@ func withoutPrelude(stack string) string {
 	return strings.Join(out, "\n")
 }
 
-var placePattern = regexp.MustCompile(`:(\d+):(\d+)\)?$`)
+var positionPattern = regexp.MustCompile(`:(\d+):(\d+)\)?$`)
 
 // firstPosition returns the first source position in a stack trace.
 func firstPosition(stack string) (line, column int) {
 	for frame := range strings.Lines(stack) {
-		if found := placePattern.FindStringSubmatch(strings.TrimSpace(frame)); found != nil {
+		if found := positionPattern.FindStringSubmatch(strings.TrimSpace(frame)); found != nil {
 			line, _ = strconv.Atoi(found[1])
 			column, _ = strconv.Atoi(found[2])
 			return line, column

@@ -26,13 +26,13 @@ type globalsBridge struct {
 	instance     *Instance
 	native       globals.Native
 	exports      map[string]api.Function // handles for calls while the engine runs
-	loadWarnings Log                     // what the module's top level caused, for the log of the first call
+	loadWarnings Log                     // warnings from the module's top level, kept for the log of the first call
 }
 
 // install declares the globals in a new instance of the module source.
 func (b *globalsBridge) install(i *Instance, source string) error {
 	b.instance, b.native.Stopped, b.exports = i, i.mustStop, map[string]api.Function{}
-	if err := i.put([]byte("host")); err != nil {
+	if err := i.writeBuffer([]byte("host")); err != nil {
 		return err
 	}
 	host, err := i.callExport("QTS_NewFunction", uint64(i.context), uint64(i.buffer), 0, 0, globalsID)
@@ -43,7 +43,7 @@ func (b *globalsBridge) install(i *Instance, source string) error {
 	if globals.MayCompareLocales(source) {
 		comparesLocales = b.call("QTS_GetTrue")
 	}
-	_, thrown, err := i.apply(i.engine.snapshot.boot, host, comparesLocales)
+	_, thrown, err := i.callJS(i.engine.snapshot.boot, host, comparesLocales)
 	if thrown != 0 {
 		return errors.New("the globals could not be declared")
 	}
@@ -63,8 +63,8 @@ func (b *globalsBridge) call(name string, arguments ...uint32) uint32 {
 	return result
 }
 
-// serve answers a call of the host function. It returns the address of a value, or 0 if memory ran out.
-func (b *globalsBridge) serve(argc, argv uint32) uint32 {
+// handleHostCall answers a call of the host function. It returns the address of a value, or 0 if memory ran out.
+func (b *globalsBridge) handleHostCall(argc, argv uint32) uint32 {
 	result, err := b.run(argc, argv)
 	if source, ok := result.(scriptSource); ok && err == nil {
 		return b.evaluate(source)
@@ -104,7 +104,7 @@ func (b *globalsBridge) run(argc, argv uint32) (any, error) {
 		source, err := globals.Script(string(options))
 		return scriptSource(source), err
 	case "unsupported":
-		return nil, b.unsupported(options)
+		return nil, b.reportUnsupported(options)
 	}
 	var data globals.Buffers
 	for n := range min(len(data), int(argc)-2) {
@@ -115,8 +115,8 @@ func (b *globalsBridge) run(argc, argv uint32) (any, error) {
 	return b.native.Run(string(operation), options, data)
 }
 
-// unsupported reports a locale option that has no effect: as an error under strict, and otherwise as a warning.
-func (b *globalsBridge) unsupported(quoted []byte) error {
+// reportUnsupported reports a locale option that has no effect: as an error with Options.Strict, and otherwise as a warning.
+func (b *globalsBridge) reportUnsupported(quoted []byte) error {
 	var message string
 	if err := json.Unmarshal(quoted, &message); err != nil {
 		return err

@@ -35,8 +35,8 @@ type Line struct {
 
 // Limits of the log of one call.
 const (
-	LogLines = 100
-	LogBytes = 16 << 10
+	MaxLogLines = 100
+	MaxLogBytes = 16 << 10
 )
 
 // Log collects the lines of a call up to a limit, and counts the dropped ones.
@@ -51,14 +51,14 @@ func (l *Log) Lines() []Line { return l.lines }
 
 // Add appends a line, or counts it as dropped.
 func (l *Log) Add(level, text string) {
-	if len(l.lines) >= LogLines || l.bytes >= LogBytes {
+	if len(l.lines) >= MaxLogLines || l.bytes >= MaxLogBytes {
 		if l.skipped++; l.skipped == 1 {
 			l.lines = append(l.lines, Line{Level: "warn"})
 		}
 		l.lines[len(l.lines)-1].Text = strconv.Itoa(l.skipped) + " more lines were left out: a call logs at most 100 lines and 16 KiB"
 		return
 	}
-	if remaining := LogBytes - l.bytes; len(text) > remaining {
+	if remaining := MaxLogBytes - l.bytes; len(text) > remaining {
 		text = text[:remaining] + "..."
 	}
 	text = strings.ToValidUTF8(text, "\uFFFD")
@@ -78,8 +78,8 @@ func (i *Instance) now() timeReading {
 	return timeReading{i.engine.clock.Monotonic(), env.ThreadTime()}
 }
 
-func (i *Instance) begin(ctx context.Context, host Host) {
-	i.current = callState{caller: ctx, host: host, limit: i.limits.Time, asks: i.limits.HostCalls}
+func (i *Instance) beginCall(ctx context.Context, host Host) {
+	i.current = callState{caller: ctx, host: host, limit: i.limits.Time, hostCallsLeft: i.limits.HostCalls}
 	i.current.logs, i.globals.loadWarnings = i.globals.loadWarnings, Log{}
 	i.resume()
 	i.current.aliveAt = i.current.since.wall
@@ -144,18 +144,18 @@ func callFunction(ctx context.Context, _ api.Module, s []uint64) {
 	i, argv := instanceOf(ctx), uint32(s[3])
 	s[0] = 0
 	if uint32(s[4]) == globalsID {
-		s[0] = uint64(i.globals.serve(uint32(s[2]), argv))
+		s[0] = uint64(i.globals.handleHostCall(uint32(s[2]), argv))
 		return
 	}
 	if uint32(s[4]) == trackerID {
 		i.noteRejection(argv, uint32(s[2]) != 0)
 		return
 	}
-	method, err := i.read(i.textNested, i.freeTextNested, argv)
+	method, err := i.readString(i.getStringNested, i.freeStringNested, argv)
 	if err != nil {
 		return
 	}
-	arguments, err := i.read(i.textNested, i.freeTextNested, argv+valueBytes)
+	arguments, err := i.readString(i.getStringNested, i.freeStringNested, argv+valueBytes)
 	if err != nil {
 		arguments = nil
 	}
@@ -166,8 +166,8 @@ func callFunction(ctx context.Context, _ api.Module, s []uint64) {
 		}
 		return
 	}
-	answer := i.ask(string(method), arguments, err)
-	if err := i.put(answer); err != nil {
+	answer := i.hostCall(string(method), arguments, err)
+	if err := i.writeBuffer(answer); err != nil {
 		return
 	}
 	if at, err := i.callFast(i.newStringNested, uint64(i.context), uint64(i.buffer)); err == nil {
@@ -175,27 +175,29 @@ func callFunction(ctx context.Context, _ api.Module, s []uint64) {
 	}
 }
 
-func (i *Instance) ask(method string, arguments []byte, readErr error) []byte {
+// hostCall passes a call to the Host if the limits allow it, and returns the encoded answer. readErr is the error, if any, from
+// reading the arguments.
+func (i *Instance) hostCall(method string, arguments []byte, readErr error) []byte {
 	if readErr == nil {
-		if answer, handled := i.askAsAction(method, arguments); handled {
+		if answer, handled := i.actionHostCall(method, arguments); handled {
 			return answer
 		}
 	}
 	t := &i.current
-	switch t.asks--; {
+	switch t.hostCallsLeft--; {
 	case readErr != nil:
 		return (&Failure{Message: readErr.Error()}).Answer()
 	case t.loading:
 		return (&Failure{Message: "the database can be used in a call only, not while the module is loaded"}).Answer()
-	case t.asks < 0:
+	case t.hostCallsLeft < 0:
 		return (&Failure{Message: "a call uses the database at most " + strconv.Itoa(i.limits.HostCalls) + " times: a query reads or writes many documents at once"}).Answer()
 	}
 	i.pause()
 	defer i.resume()
-	return withIntegers(t.host.Ask(method, arguments))
+	return annotateLargeIntegers(t.host.Ask(method, arguments))
 }
 
-// A function may exceed its limits by this much while its error is described.
+// A function may exceed its limits by this much while its thrown value is converted to an Error.
 const (
 	describeExtraTime   = 100 * time.Millisecond
 	describeExtraMemory = 1 << 20

@@ -56,33 +56,33 @@ type Instance struct {
 	ctx    context.Context // carries the instance to host functions
 
 	// These are exports of the module. Reentrant calls need their own handles, whose names end in Nested.
-	call, exception, release, jobPending        api.Function
-	newString, text, freeText                   api.Function
-	newStringNested, textNested, freeTextNested api.Function
-	runtime, context, undefined, run, buffer    uint32 // addresses
-	jobContext                                  uint32 // the engine writes here after each job; a job can reallocate buffer
-	capacity                                    uint32 // capacity of buffer
-	stack                                       [6]uint64
-	memory                                      int // the current memory limit, in bytes
-	current                                     callState
-	rejections                                  rejections
-	globals                                     globalsBridge
-	broken                                      bool
-	seeding                                     bool // the engine reads the clock to seed Math.random
+	call, exception, release, jobPending               api.Function
+	newString, getString, freeString                   api.Function
+	newStringNested, getStringNested, freeStringNested api.Function
+	runtime, context, undefined, run, buffer           uint32 // addresses
+	jobContext                                         uint32 // the engine writes here after each job; a job can reallocate buffer
+	capacity                                           uint32 // capacity of buffer
+	stack                                              [6]uint64
+	memory                                             int // the current memory limit, in bytes
+	current                                            callState
+	rejections                                         rejections
+	globals                                            globalsBridge
+	broken                                             bool
+	seeding                                            bool // the engine reads the clock to seed Math.random
 }
 
 // callState is the state of one call.
 type callState struct {
-	caller  context.Context
-	host    Host
-	loading bool          // the module's top level is running
-	limit   time.Duration // allowed compute time
-	used    time.Duration // compute time so far
-	since   timeReading   // used is counted up to here
-	aliveAt time.Duration // time of the last Alive
-	asks    int           // host calls that are still allowed
-	stopped bool
-	logs    Log
+	caller        context.Context
+	host          Host
+	loading       bool          // the module's top level is running
+	limit         time.Duration // allowed compute time
+	used          time.Duration // compute time so far
+	since         timeReading   // used is counted up to here
+	aliveAt       time.Duration // time of the last Alive
+	hostCallsLeft int           // host calls that are still allowed
+	stopped       bool
+	logs          Log
 
 	reportedBytes int // the last size that AskMemory has reported
 }
@@ -106,7 +106,7 @@ func (e *Engine) LoadWith(ctx context.Context, host Host, name, source string, l
 	if err != nil {
 		return nil, fmt.Errorf("JavaScript engine: %w", err)
 	}
-	i.begin(ctx, host)
+	i.beginCall(ctx, host)
 	defer i.pause()
 	i.current.loading = true
 	if err := i.prepare(source); err != nil {
@@ -115,7 +115,7 @@ func (e *Engine) LoadWith(ctx context.Context, host Host, name, source string, l
 	}
 	exports, err := i.eval(name, source, asModule)
 	if err == nil {
-		err = i.adopt(exports)
+		err = i.loadExports(exports)
 	}
 	if err != nil {
 		i.Close()
@@ -134,8 +134,8 @@ func (e *Engine) newInstance(limits Limits, options Options) (*Instance, error) 
 	f := i.module.ExportedFunction
 	i.call, i.exception, i.release = f("QTS_Call"), f("QTS_ResolveException"), f("QTS_FreeValuePointer")
 	i.jobPending = f("QTS_IsJobPending")
-	i.newString, i.text, i.freeText = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
-	i.newStringNested, i.textNested, i.freeTextNested = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
+	i.newString, i.getString, i.freeString = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
+	i.newStringNested, i.getStringNested, i.freeStringNested = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
 	return i, nil
 }
 
@@ -177,7 +177,7 @@ func (i *Instance) prepare(source string) (err error) {
 	if err := i.globals.install(i, source); err != nil {
 		return err
 	}
-	if err := i.put([]byte("ask")); err != nil {
+	if err := i.writeBuffer([]byte("ask")); err != nil {
 		return err
 	}
 	ask, err := i.callExport("QTS_NewFunction", uint64(i.context), uint64(i.buffer), 2, 0, 0) // name, arity, not a constructor, id
@@ -190,12 +190,12 @@ func (i *Instance) prepare(source string) (err error) {
 			return err
 		}
 	}
-	i.run, _, err = i.apply(i.engine.snapshot.prelude, ask, makeAction)
+	i.run, _, err = i.callJS(i.engine.snapshot.prelude, ask, makeAction)
 	return err
 }
 
-// put writes zero-terminated strings into the buffer.
-func (i *Instance) put(parts ...[]byte) error {
+// writeBuffer writes zero-terminated strings into the buffer.
+func (i *Instance) writeBuffer(parts ...[]byte) error {
 	size := uint32(0)
 	for _, p := range parts {
 		size += uint32(len(p)) + 1
@@ -229,32 +229,32 @@ func (i *Instance) put(parts ...[]byte) error {
 
 // eval runs code and returns the address of a script's value or a module's exports.
 func (i *Instance) eval(name, code string, kind uint64) (uint32, error) {
-	if err := i.put([]byte(name), []byte(code)); err != nil {
+	if err := i.writeBuffer([]byte(name), []byte(code)); err != nil {
 		return 0, err
 	}
 	address, err := i.callExport("QTS_Eval", uint64(i.context), uint64(i.buffer)+uint64(len(name))+1, uint64(len(code)), uint64(i.buffer), 0, kind)
 	if err != nil {
-		return 0, i.failed(err)
+		return 0, i.markBroken(err)
 	}
 	thrown, err := i.callFast(i.exception, uint64(i.context), uint64(address))
 	if err != nil || thrown == 0 {
 		return address, err
 	}
-	return 0, i.describe(thrown)
+	return 0, i.errorFromThrown(thrown)
 }
 
 // callFast calls an export of the module without allocating.
 func (i *Instance) callFast(f api.Function, arguments ...uint64) (uint32, error) {
 	n := copy(i.stack[:], arguments)
 	if err := f.CallWithStack(i.ctx, i.stack[:max(n, 1)]); err != nil {
-		return 0, i.failed(err)
+		return 0, i.markBroken(err)
 	}
 	return uint32(i.stack[0]), nil
 }
 
-// apply calls a JavaScript function. It returns the address of the result or of the thrown value.
-func (i *Instance) apply(function uint32, values ...uint32) (result, thrown uint32, err error) {
-	if err := i.put(make([]byte, 4*len(values))); err != nil {
+// callJS calls a JavaScript function. It returns the address of the result or of the thrown value.
+func (i *Instance) callJS(function uint32, values ...uint32) (result, thrown uint32, err error) {
+	if err := i.writeBuffer(make([]byte, 4*len(values))); err != nil {
 		return 0, 0, err
 	}
 	for n, v := range values {
@@ -269,9 +269,9 @@ func (i *Instance) apply(function uint32, values ...uint32) (result, thrown uint
 	return result, thrown, err
 }
 
-// string creates a JavaScript string.
-func (i *Instance) string(text []byte) (uint32, error) {
-	if err := i.put(text); err != nil {
+// makeString creates a JavaScript string.
+func (i *Instance) makeString(text []byte) (uint32, error) {
+	if err := i.writeBuffer(text); err != nil {
 		return 0, err
 	}
 	return i.callFast(i.newString, uint64(i.context), uint64(i.buffer))
@@ -287,44 +287,44 @@ func (i *Instance) free(values ...uint32) error {
 	return nil
 }
 
-// enter calls the prelude's `run` and frees value. It returns the resulting string or the
+// callPrelude calls the prelude's `run` and frees value. It returns the resulting string or the
 // address of the thrown value.
-func (i *Instance) enter(method string, value uint32) (text []byte, thrown uint32, err error) {
-	name, err := i.string([]byte(method))
+func (i *Instance) callPrelude(method string, value uint32) (text []byte, thrown uint32, err error) {
+	name, err := i.makeString([]byte(method))
 	if err != nil {
 		return nil, 0, err
 	}
-	result, thrown, err := i.apply(i.run, name, value)
+	result, thrown, err := i.callJS(i.run, name, value)
 	if err == nil {
 		err = i.free(name, value)
 	}
 	if err != nil || thrown != 0 {
 		return nil, thrown, err
 	}
-	text, err = i.read(i.text, i.freeText, result)
+	text, err = i.readString(i.getString, i.freeString, result)
 	if freeErr := i.free(result); err == nil {
 		err = freeErr
 	}
 	return text, 0, err
 }
 
-// do is like enter, but converts a thrown value to an Error.
-func (i *Instance) do(method string, value uint32) ([]byte, error) {
-	text, thrown, err := i.enter(method, value)
+// runCommand is like callPrelude, but converts a thrown value to an Error.
+func (i *Instance) runCommand(method string, value uint32) ([]byte, error) {
+	text, thrown, err := i.callPrelude(method, value)
 	if thrown != 0 {
-		return nil, i.describe(thrown)
+		return nil, i.errorFromThrown(thrown)
 	}
 	return text, err
 }
 
-// read copies a string out of the module.
-func (i *Instance) read(text, free api.Function, value uint32) ([]byte, error) {
+// readString copies a string out of the module.
+func (i *Instance) readString(text, free api.Function, value uint32) ([]byte, error) {
 	address, err := i.callFast(text, uint64(i.context), uint64(value))
 	if err != nil {
 		return nil, err
 	}
 	if address == 0 {
-		return nil, i.failed(&Error{Reason: Memory, Message: "out of memory"})
+		return nil, i.markBroken(&Error{Reason: Memory, Message: "out of memory"})
 	}
 	memory := i.module.Memory()
 	all, _ := memory.Read(address, memory.Size()-address)
@@ -359,10 +359,10 @@ func (i *Instance) Apply(ctx context.Context, name string, arguments []byte, hos
 
 // invoke runs one call.
 func (i *Instance) invoke(ctx context.Context, method string, input []byte, host Host) (Result, error) {
-	input = withIntegers(input)
-	i.begin(ctx, host)
+	input = annotateLargeIntegers(input)
+	i.beginCall(ctx, host)
 	out, err := i.runToCompletion(method, input)
-	unhandled := !i.broken && i.rejections.pending()
+	unhandled := !i.broken && i.rejections.hasUnhandled()
 	if unhandled {
 		if logErr := i.logRejections(); err == nil && logErr != nil {
 			out, err = nil, logErr
@@ -389,27 +389,27 @@ func (i *Instance) hasJobs() bool {
 // runToCompletion calls the function and then runs all promise reactions, including those
 // that the result does not depend on.
 func (i *Instance) runToCompletion(method string, text []byte) ([]byte, error) {
-	input, err := i.string(text)
+	input, err := i.makeString(text)
 	if err != nil {
 		return nil, err
 	}
-	out, err := i.do(method, input)
+	out, err := i.runCommand(method, input)
 	if err != nil || len(out) > 0 && !i.hasJobs() {
 		return out, err
 	}
 	if err := i.runEventLoop(); err != nil {
 		return nil, err
 	}
-	if input, err = i.string(nil); err != nil {
+	if input, err = i.makeString(nil); err != nil {
 		return nil, err
 	}
 	switch {
 	case i.current.stopped:
-		return i.do("stop", input)
+		return i.runCommand("stop", input)
 	case len(out) == 0: // the function is asynchronous
-		return i.do("settle", input)
+		return i.runCommand("settle", input)
 	}
-	if _, err := i.do("check", input); err != nil {
+	if _, err := i.runCommand("check", input); err != nil {
 		return nil, err
 	}
 	return out, nil
@@ -420,7 +420,7 @@ func (i *Instance) runJobs() error {
 	const all = 1<<32 - 1
 	ran, err := i.callExport("QTS_ExecutePendingJob", uint64(i.runtime), all, uint64(i.jobContext))
 	if err != nil {
-		return i.failed(err)
+		return i.markBroken(err)
 	}
 	return i.free(ran)
 }

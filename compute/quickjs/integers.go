@@ -10,10 +10,10 @@ import (
 // maxSafeInteger is JavaScript's Number.MAX_SAFE_INTEGER. Larger integers lose precision there.
 const maxSafeInteger = "9007199254740991"
 
-// withIntegers prepares JSON for prelude.js, which restores large integers when the function passes them on. A text without such
+// annotateLargeIntegers prepares JSON for prelude.js, which restores large integers when the function passes them on. A text without such
 // integers stays as it is. Any other text becomes #[TEXT,DIGITS]. DIGITS has the shape of the value, but only the branches that lead to
 // large integers, each as a string: for {"rows":[1,9007199254740993]} it is {"rows":{"1":"9007199254740993"}}.
-func withIntegers(text []byte) []byte {
+func annotateLargeIntegers(text []byte) []byte {
 	if !hasLongNumber(text) || !json.Valid(text) {
 		return text
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/tetratelabs/wazero/api"
 )
 
-// A rejection that has no handler at the end of a call is logged as an error. It fails the call only under strict, because correct code causes
-// it too: a function that starts two promises, awaits the first and catches its error never handles the second.
+// A promise rejection that has no handler at the end of a call is logged as an error. It fails the call only with
+// Options.Strict, because correct code causes it too: a function that starts two promises, awaits the first and catches its
+// error never handles the second.
 
 const (
 	// trackerID is the function id with which the tracker of vendor/build.mjs calls the host.
@@ -33,7 +34,7 @@ type rejection struct {
 	address uint32
 }
 
-func (r *rejections) pending() bool { return len(r.kept)+r.omitted > 0 }
+func (r *rejections) hasUnhandled() bool { return len(r.kept)+r.omitted > 0 }
 
 // trackRejections makes the engine call noteRejection.
 func (i *Instance) trackRejections() error {
@@ -70,7 +71,7 @@ func (i *Instance) noteRejection(promise uint32, handled bool) {
 	r.omitted++
 }
 
-// logRejections moves the unhandled rejections to the log of the call. Under strict it returns the first as the call's error.
+// logRejections moves the unhandled rejections to the log of the call. With Options.Strict it returns the first as the call's error.
 func (i *Instance) logRejections() error {
 	kept, omitted := i.rejections.kept, i.rejections.omitted
 	i.rejections.kept, i.rejections.omitted = nil, 0
@@ -104,9 +105,9 @@ func (i *Instance) logRejections() error {
 func (i *Instance) rejectionReason(promise uint32) (*Error, error) {
 	reason, err := i.callExport("QTS_PromiseResult", uint64(i.context), uint64(promise))
 	if err != nil {
-		return nil, i.failed(err)
+		return nil, i.markBroken(err)
 	}
-	text, thrown, err := i.enter("describe", reason)
+	text, thrown, err := i.callPrelude("describe", reason)
 	if i.broken {
 		return nil, cmp.Or[error](err, &Error{Reason: Broken, Message: "the JavaScript engine failed"})
 	}

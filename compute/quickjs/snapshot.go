@@ -32,19 +32,20 @@ const (
 	maxContextBytes = 1 << 10
 )
 
-// idleHost is the host of the snapshot, in which no function runs.
-type idleHost struct{}
+// noopHost is the host of the snapshot, in which no function runs.
+type noopHost struct{}
 
-func (idleHost) Ask(string, []byte) []byte { return nil }
-func (idleHost) Alive()                    {}
+func (noopHost) Ask(string, []byte) []byte { return nil }
+func (noopHost) Alive()                    {}
 
+// take builds the snapshot in a temporary instance.
 func (s *snapshot) take(e *Engine) error {
 	i, err := e.newInstance(DefaultLimits(), Options{})
 	if err != nil {
 		return err
 	}
 	defer i.Close()
-	i.begin(context.Background(), idleHost{})
+	i.beginCall(context.Background(), noopHost{})
 	defer i.pause()
 	memory := i.module.Memory()
 	initial, _ := memory.Read(0, memory.Size())

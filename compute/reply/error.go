@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Error returns the reply to a FunctionError that the named function has thrown.
+// Error converts a FunctionError, the JavaScript class that a function throws to choose its error reply, to an API error. name
+// is the function's name.
 func Error(name string, thrown *quickjs.Error) *errcode.Error {
 	r := thrown.Reply
 	data, err := value.Parse([]byte(r.Data), value.DefaultLimits)

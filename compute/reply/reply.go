@@ -19,8 +19,8 @@ type Public struct {
 	Body    []byte
 }
 
-// Read reads the result of a function. An object with a numeric status is the reply, with headers and a body. Any other result
-// is sent as JSON.
+// Read converts the result of a function to an HTTP response. An object with a numeric status describes the response, including
+// its headers and body. Any other result is sent as JSON.
 func Read(name string, result []byte) (Public, error) {
 	v, err := value.Parse(result, value.Limits{Bytes: len(result)})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Translate turns an error of the function with this name into one of package errcode.
+// Translate converts an error from the named function to an errcode error.
 func Translate(err error, name string) error {
 	var thrown *quickjs.Error
 	switch {
@@ -20,9 +20,9 @@ func Translate(err error, name string) error {
 		return errcode.Fail(errcode.FunctionNotFound, "%s", errcode.Quote(name))
 	case errors.Is(err, function.ErrNoEarlierVersion):
 		return VersionNotFound("%s has no version before the one in use", errcode.Quote(name))
-	case errors.Is(err, function.ErrVersion):
+	case errors.Is(err, function.ErrVersionNotFound):
 		return VersionNotFound("%s has no version of this name", errcode.Quote(name))
-	case errors.Is(err, function.ErrFull):
+	case errors.Is(err, function.ErrTooManyFunctions):
 		return errcode.Fail(errcode.BadParameter, "%v", err)
 	case errors.Is(err, sandbox.ErrLost), errors.Is(err, sandbox.ErrStart):
 		return errcode.Fail(errcode.Overloaded, "%v", err)

@@ -23,21 +23,21 @@ var (
 	ErrPermanent = errors.New("the request is not sent again")   // the receiver has answered, and a repeat would not help
 )
 
-// maxRetryAfter is the longest wait that a request gets. A longer one sends the request to the dead-letter stream, so that a person learns of it.
+// maxRetryAfter is the longest Retry-After that is honoured. A longer one sends the request to the dead-letter stream, so that a person notices.
 const maxRetryAfter = 24 * time.Hour
 
 // Accepted reports whether the status is 2xx. A redirect does not count as accepted.
 func (a *Answer) Accepted() bool { return a.Status/100 == 2 }
 
-// Redirect returns a suffix for an error message if the answer is a redirect, and an empty string otherwise.
-func (a *Answer) Redirect() string {
+// RedirectHint returns a suffix for an error message if the answer is a redirect, and an empty string otherwise.
+func (a *Answer) RedirectHint() string {
 	if a.Location == "" {
 		return ""
 	}
 	return fmt.Sprintf("; redirects are not followed: change the address to %.300q", a.Location)
 }
 
-// Temporary reports whether the status is one after which a request is sent again.
+// Temporary reports whether the status indicates a temporary failure, such as 429 or 5xx.
 func (a *Answer) Temporary() bool { return a.temporaryError() != nil }
 
 // temporaryError returns an error if the status reports a temporary condition. RFC 9110 counts 413 as one if it has Retry-After.

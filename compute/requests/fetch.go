@@ -47,7 +47,7 @@ func (f *Fetch) Check(hosts []string) error {
 		return fmt.Errorf("the request has %d headers: at most %d are possible", len(f.Headers), maxHeaders)
 	}
 	for _, h := range f.Headers {
-		if !slices.Contains(transportHeaders, h[0]) && badHeader(value.Member{Name: h[0], Value: value.String(h[1])}) {
+		if !slices.Contains(transportHeaders, h[0]) && isBadHeader(value.Member{Name: h[0], Value: value.String(h[1])}) {
 			return fmt.Errorf("the header %q has a character that HTTP does not allow", h[0])
 		}
 	}

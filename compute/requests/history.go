@@ -12,7 +12,7 @@ import (
 type Delivery struct {
 	At      int64 // Unix milliseconds
 	Took    time.Duration
-	ID      string // of the message that first held the request
+	ID      string // the id of the message that first held the request
 	Attempt int
 	Method  string
 	Server  string // the scheme and the host
@@ -22,7 +22,7 @@ type Delivery struct {
 
 // Limits of a History.
 const (
-	maxDeliveries = 50   // of one owner: a function or pipeline
+	maxDeliveries = 50   // per owner, which is a function or pipeline
 	maxOwners     = 2000 // more than a fabric can have, so that only dropped owners make a history this large
 )
 

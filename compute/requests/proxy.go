@@ -20,7 +20,7 @@ import (
 // a DNS name could make it resolve to another address for the proxy (DNS rebinding).
 type Proxy struct {
 	url    *url.URL
-	byName bool // the proxy gets names, and must keep requests from private addresses itself
+	byName bool // the proxy gets host names, and must itself block requests to private addresses
 }
 
 // ParseProxy reads the URL of a proxy, and returns nil for an empty one. Its errors do not quote the URL, which may hold a password.
@@ -66,7 +66,8 @@ func (p *Proxy) connect(ctx context.Context, target string) (net.Conn, error) {
 	return conn, nil
 }
 
-// handshake may read ahead, because neither an HTTP server nor a TLS server sends anything before its client.
+// handshake sends CONNECT and reads the response. Its buffered reader loses no bytes of the tunnel, because neither an HTTP
+// server nor a TLS server speaks first.
 func (p *Proxy) handshake(conn net.Conn, target string) error {
 	q := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: target}, Host: target, Header: http.Header{}}
 	if user := p.url.User; user != nil {

@@ -7,13 +7,13 @@ import (
 
 // reservedNetworks lists the special-purpose IPv4 and IPv6 ranges that netip does not classify. They are not on the public internet, or can be
 // translated to addresses that are not.
-var reservedNetworks = prefixes(
+var reservedNetworks = mustParsePrefixes(
 	"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "240.0.0.0/4",
 	"::/96", "::ffff:0:0:0/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20", "5f00::/16", "fec0::/10",
 )
 
 // platformNetworks lists where clouds offer metadata, credentials and internal services to their machines. Some of these addresses look public.
-var platformNetworks = prefixes(
+var platformNetworks = mustParsePrefixes(
 	"169.254.0.0/16",                // most clouds
 	"168.63.129.16/32",              // Azure
 	"100.100.100.200/32",            // Alibaba Cloud
@@ -29,7 +29,7 @@ var platformNetworks = prefixes(
 // nat64Network holds IPv4 addresses in the last four bytes of IPv6 addresses (RFC 6052).
 var nat64Network = netip.MustParsePrefix("64:ff9b::/96")
 
-func prefixes(texts ...string) (out []netip.Prefix) {
+func mustParsePrefixes(texts ...string) (out []netip.Prefix) {
 	for _, text := range texts {
 		out = append(out, netip.MustParsePrefix(text))
 	}

@@ -53,8 +53,8 @@ func (r *Request) Value() value.Value {
 
 var methods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodHead}
 
-// Stored is the inverse of Request.Value.
-func Stored(v value.Value) (Request, error) {
+// FromValue is the inverse of Request.Value.
+func FromValue(v value.Value) (Request, error) {
 	address, _ := v.Get("url")
 	return readRequest(address.Str(), v.Without("url"), maxHeaders+1) // Read may have added Content-Type
 }
@@ -66,31 +66,31 @@ func Read(address string, options value.Value) (Request, error) {
 
 func readRequest(address string, options value.Value, headerLimit int) (Request, error) {
 	r := Request{URL: address, Method: http.MethodGet}
-	typed := false
+	hasContentType := false
 	for _, o := range options.Members() {
-		fits := o.Value.Kind() == value.KindString
+		valid := o.Value.Kind() == value.KindString
 		switch o.Name {
 		case "method":
 			r.Method = strings.ToUpper(o.Value.Str())
-			fits = slices.Contains(methods, r.Method)
+			valid = slices.Contains(methods, r.Method)
 		case "headers":
 			r.Headers = o.Value.Members()
-			fits = o.Value.Kind() == value.KindObject && len(r.Headers) <= headerLimit && !slices.ContainsFunc(r.Headers, badHeader)
-			typed = slices.ContainsFunc(r.Headers, func(h value.Member) bool { return strings.EqualFold(h.Name, "Content-Type") })
+			valid = o.Value.Kind() == value.KindObject && len(r.Headers) <= headerLimit && !slices.ContainsFunc(r.Headers, isBadHeader)
+			hasContentType = slices.ContainsFunc(r.Headers, func(h value.Member) bool { return strings.EqualFold(h.Name, "Content-Type") })
 		case "body":
-			if r.Body = []byte(o.Value.Str()); !fits {
+			if r.Body = []byte(o.Value.Str()); !valid {
 				r.Body = value.AppendJSON(nil, o.Value)
 			}
-			fits = len(r.Body) <= MaxBodyBytes
+			valid = len(r.Body) <= MaxBodyBytes
 		case "reply":
 			r.Reply = o.Value.Str()
 		case "sign":
 			r.Sign = o.Value.Str()
-			fits = fits && r.Sign != ""
+			valid = valid && r.Sign != ""
 		default:
-			fits = false
+			valid = false
 		}
-		if !fits {
+		if !valid {
 			return r, fmt.Errorf("%s: want method (GET, POST, PUT, PATCH, DELETE or HEAD), headers (an object of up to %d texts), body (a text or JSON of up to %d bytes), reply (a stream) or sign (the name of a secret)",
 				o.Name, maxHeaders, MaxBodyBytes)
 		}
@@ -98,7 +98,7 @@ func readRequest(address string, options value.Value, headerLimit int) (Request,
 	if _, given := options.Get("method"); !given && len(r.Body) > 0 {
 		r.Method = http.MethodPost
 	}
-	if body, _ := options.Get("body"); len(r.Body) > 0 && body.Kind() != value.KindString && !typed {
+	if body, _ := options.Get("body"); len(r.Body) > 0 && body.Kind() != value.KindString && !hasContentType {
 		r.Headers = append(slices.Clone(r.Headers), value.Member{Name: "Content-Type", Value: value.String("application/json")})
 	}
 	if _, err := r.host(); err != nil {
@@ -107,8 +107,8 @@ func readRequest(address string, options value.Value, headerLimit int) (Request,
 	return r, r.checkHeaders()
 }
 
-// badHeader reports whether a header is malformed, or reserved for the sender.
-func badHeader(h value.Member) bool {
+// isBadHeader reports whether a header is malformed, or reserved for the sender.
+func isBadHeader(h value.Member) bool {
 	token := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("!#$%&'*+-.^_`|~", r)
 	}
@@ -174,7 +174,7 @@ func (r *Request) Granted(hosts []string) bool {
 // HostGranted reports whether a host in lower case matches one of hosts, which have the form of CheckHost.
 func HostGranted(to string, hosts []string) bool {
 	return slices.ContainsFunc(hosts, func(host string) bool {
-		below, all := strings.CutPrefix(host, "*")
-		return to == host || all && strings.HasSuffix(to, below) && len(to) > len(below)
+		suffix, isWildcard := strings.CutPrefix(host, "*")
+		return to == host || isWildcard && strings.HasSuffix(to, suffix) && len(to) > len(suffix)
 	})
 }

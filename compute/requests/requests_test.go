@@ -137,7 +137,7 @@ func TestStoredRequestHasRoomForContentType(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if stored, err := requests.Stored(r.Value()); err != nil || len(stored.Headers) != 51 {
+	if stored, err := requests.FromValue(r.Value()); err != nil || len(stored.Headers) != 51 {
 		t.Errorf("%d headers, %v", len(stored.Headers), err)
 	}
 }

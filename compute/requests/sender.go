@@ -20,9 +20,10 @@ const (
 	timeout        = 30 * time.Second
 	maxHeaderBytes = 64 << 10
 
-	// A body that the request does not ask for is read within these limits, for error messages and so that the connection can be used again.
-	maxUnwantedBytes = 64 << 10
-	unwantedTimeout  = time.Second
+	// If a request has no Reply, or failed temporarily, the response body is drained within these limits: for error messages, and
+	// so that the connection can be reused.
+	maxDrainBytes = 64 << 10
+	drainTimeout  = time.Second
 )
 
 // Sender sends requests.
@@ -75,7 +76,7 @@ func (s *Sender) Send(ctx context.Context, r *Request, key string) (Answer, erro
 		q.Header.Set(h.Name, h.Value.Str())
 	}
 	q.Header.Set(KeyHeader, key)
-	got, err := s.roundTrip(q)
+	response, err := s.roundTrip(q)
 	if errors.Is(err, ErrPermanent) {
 		return Answer{}, err
 	}
@@ -85,19 +86,19 @@ func (s *Sender) Send(ctx context.Context, r *Request, key string) (Answer, erro
 	if err != nil {
 		return Answer{}, fmt.Errorf("%w: %w", ErrRetryable, err)
 	}
-	defer func() { _ = got.Body.Close() }()
-	a := Answer{Status: got.StatusCode, RetryAfter: RetryAfter(got.Header, s.clock.WallMs())}
+	defer func() { _ = response.Body.Close() }()
+	a := Answer{Status: response.StatusCode, RetryAfter: RetryAfter(response.Header, s.clock.WallMs())}
 	switch a.Status / 100 {
 	case 1: // after 101 the body is the connection itself, which no timeout ends
 		return a, fmt.Errorf("%w: the receiver switches to another protocol", ErrPermanent)
 	case 3:
-		a.Location = strings.ToValidUTF8(got.Header.Get("Location"), "\uFFFD")
+		a.Location = strings.ToValidUTF8(response.Header.Get("Location"), "\uFFFD")
 	}
 	if err := a.temporaryError(); err != nil || r.Reply == "" {
-		a.Body = readUnwanted(ctx, cancel, got.Body)
+		a.Body = drainBody(ctx, cancel, response.Body)
 		return a, err
 	}
-	a.Body, err = io.ReadAll(io.LimitReader(got.Body, MaxBodyBytes+1))
+	a.Body, err = io.ReadAll(io.LimitReader(response.Body, MaxBodyBytes+1))
 	switch {
 	case err != nil:
 		return a, fmt.Errorf("%w: reading the answer: %w", ErrRetryable, err)
@@ -107,16 +108,16 @@ func (s *Sender) Send(ctx context.Context, r *Request, key string) (Answer, erro
 	return a, nil
 }
 
-// readUnwanted returns the beginning of a body. It calls abort if that takes long, and ignores errors, because the status alone is the outcome.
-func readUnwanted(ctx context.Context, abort func(), body io.Reader) []byte {
-	ctx, cancel := context.WithTimeout(ctx, unwantedTimeout)
+// drainBody returns the beginning of a body. It calls abort if that takes long, and ignores errors, because the status alone is the outcome.
+func drainBody(ctx context.Context, abort func(), body io.Reader) []byte {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, abort)()
-	data, _ := io.ReadAll(io.LimitReader(body, maxUnwantedBytes))
+	data, _ := io.ReadAll(io.LimitReader(body, maxDrainBytes))
 	return data
 }
 
-// roundTrip chooses the transport. The proxy gets a host only if that is an address, or if the operator trusts the proxy to resolve names.
+// roundTrip chooses the transport. The proxy gets the URL's host only if it is an IP address, or if the operator trusts the proxy to resolve names.
 func (s *Sender) roundTrip(q *http.Request) (*http.Response, error) {
 	host := q.URL.Hostname()
 	if _, err := netip.ParseAddr(host); s.proxy == nil || err != nil && !s.proxy.byName {
@@ -128,15 +129,15 @@ func (s *Sender) roundTrip(q *http.Request) (*http.Response, error) {
 	if _, given := q.Header["Proxy-Authorization"]; given && q.URL.Scheme == "http" {
 		return nil, fmt.Errorf("%w: its header Proxy-Authorization would go to the proxy of the location: leave it out, or use https", ErrPermanent)
 	}
-	got, err := s.forwarded.RoundTrip(q)
-	if err == nil && got.StatusCode == http.StatusProxyAuthRequired {
-		_ = got.Body.Close() // the status is the error
-		return nil, proxyError(got.StatusCode)
+	response, err := s.forwarded.RoundTrip(q)
+	if err == nil && response.StatusCode == http.StatusProxyAuthRequired {
+		_ = response.Body.Close() // the status is the error
+		return nil, proxyError(response.StatusCode)
 	}
-	return got, err
+	return response, err
 }
 
-// checkName refuses a name with an address that is not allowed, because the proxy may choose any of them.
+// checkName refuses a host name unless all its addresses are allowed, because the proxy may choose any of them.
 func (s *Sender) checkName(ctx context.Context, host string) error {
 	addresses, err := env.Lookup(ctx, host)
 	if i := slices.IndexFunc(addresses, func(to netip.Addr) bool { return !s.allowed(to) }); i >= 0 {

@@ -68,8 +68,8 @@ type guest struct {
 
 // peer is a location that can be reached.
 type peer struct {
-	needsList bool // it needs the full list of guests
-	sentList  bool // it has sent its full list since it came up
+	needsList    bool // it needs the full list of guests
+	listReceived bool // the peer's full list has arrived since the peer came up
 }
 
 // New returns a machine without rooms.
@@ -79,11 +79,11 @@ func New() *Machine {
 
 // frame is the message between locations.
 type frame struct {
-	All      bool          `json:"all,omitempty"` // Entered has all guests of the sender
-	Ask      bool          `json:"ask,omitempty"` // with All: the sender lacks the list of the receiver
-	Entered  []roomGuest   `json:"in,omitempty"`  // guests that joined or changed their data
-	Exited   []roomGuest   `json:"out,omitempty"`
-	Messages []roomMessage `json:"says,omitempty"`
+	IsFullList bool          `json:"all,omitempty"` // Entered has all guests of the sender
+	WantList   bool          `json:"ask,omitempty"` // with IsFullList: the sender lacks the receiver's list
+	Entered    []roomGuest   `json:"in,omitempty"`  // guests that joined or changed their data
+	Exited     []roomGuest   `json:"out,omitempty"`
+	Messages   []roomMessage `json:"says,omitempty"`
 }
 
 type roomGuest struct {
@@ -137,7 +137,7 @@ func (m *Machine) Guests(room string) []Guest {
 // Up records that a location has become reachable.
 func (m *Machine) Up(location string) (r Result) {
 	m.peers[location] = &peer{needsList: true}
-	m.catchUp(&r, location)
+	m.sendFullList(&r, location)
 	return r
 }
 
@@ -159,7 +159,7 @@ func (m *Machine) Lost(location string) {
 func (m *Machine) CatchUp() (r Result) {
 	for location, p := range m.peers {
 		if p.needsList {
-			m.catchUp(&r, location)
+			m.sendFullList(&r, location)
 		}
 	}
 	return r
@@ -174,11 +174,11 @@ func (m *Machine) Receive(location string, text []byte) (r Result, err error) {
 	if err := json.Unmarshal(text, &f); err != nil {
 		return r, fmt.Errorf("frame of %s about rooms: %w", location, err)
 	}
-	if f.All {
+	if f.IsFullList {
 		r.Events = m.replace(location, f.Entered)
-		if p := m.peers[location]; !p.sentList || f.Ask {
-			p.sentList = true
-			m.catchUp(&r, location) // the peer may have missed the first list because its fabric was not open yet, or has moved
+		if p := m.peers[location]; !p.listReceived || f.WantList {
+			p.listReceived = true
+			m.sendFullList(&r, location) // the peer may have missed the first list because its fabric was not open yet, or has moved
 		}
 	} else {
 		for _, entered := range f.Entered {
@@ -264,7 +264,7 @@ func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 			continue
 		}
 		if p.needsList && len(f.Messages) == 0 {
-			m.catchUp(r, location)
+			m.sendFullList(r, location)
 			continue
 		}
 		if text == nil {
@@ -276,7 +276,7 @@ func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 
 // ListOf returns the frame in which another location would send its full list of guests.
 func (m *Machine) ListOf(location string) []byte {
-	return encode(&frame{All: true, Entered: m.sharedGuests(location)})
+	return encode(&frame{IsFullList: true, Entered: m.sharedGuests(location)})
 }
 
 // Close tells the peers that the guests of this location have left, and forgets the peers.
@@ -294,6 +294,7 @@ func (m *Machine) Close() (r Result) {
 	return r
 }
 
+// sharedGuests returns the guests of a location ("" for this one), except the local ones that other locations do not learn of.
 func (m *Machine) sharedGuests(location string) (out []roomGuest) {
 	for room, guests := range m.rooms {
 		for id, g := range guests {
@@ -305,8 +306,8 @@ func (m *Machine) sharedGuests(location string) (out []roomGuest) {
 	return out
 }
 
-func (m *Machine) catchUp(r *Result, location string) {
-	f := frame{All: true, Ask: !m.peers[location].sentList, Entered: m.sharedGuests("")}
+func (m *Machine) sendFullList(r *Result, location string) {
+	f := frame{IsFullList: true, WantList: !m.peers[location].listReceived, Entered: m.sharedGuests("")}
 	m.peers[location].needsList = false
 	r.Send = append(r.Send, Envelope{location, encode(&f)})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
 
-// maxActionProcesses bounds the processes for actions. Beyond it, owners share them.
+// maxActionProcesses bounds the processes for actions. If more owners (tenants) run actions at once, they share processes.
 const maxActionProcesses = 4
 
 // actionProcess runs only actions. They wait for long and cannot simply be run again, so they must not be killed with another owner's function.
@@ -44,12 +44,12 @@ func (p *Process) placeAction(owner string) (process *Process, leave func()) {
 	}
 }
 
-// invokeAction is invoke for an action, which gives up its slot whenever it waits. Package action bounds the memory of those that wait.
+// invokeAction is invoke for an action, which gives up its call slot whenever it waits. Package action bounds the memory of waiting actions.
 func (p *Process) invokeAction(ctx context.Context, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
 	if err := p.slots.acquire(ctx, f.Owner); err != nil {
 		return quickjs.Result{}, err
 	}
-	yielding := &yieldingHost{Host: host, ctx: ctx, slots: &p.slots, owner: f.Owner, held: true}
+	yielding := &yieldingHost{Host: host, ctx: ctx, slots: &p.slots, owner: f.Owner, holdsSlot: true}
 	defer yielding.release()
 	process, leave := p.placeAction(f.Owner)
 	defer leave()
@@ -63,10 +63,10 @@ func (p *Process) invokeAction(ctx context.Context, f *Function, event []byte, h
 // yieldingHost frees the slot of an action during the host calls that may wait.
 type yieldingHost struct {
 	quickjs.Host
-	ctx   context.Context
-	slots *callSlots
-	owner string
-	held  bool
+	ctx       context.Context
+	slots     *callSlots
+	owner     string
+	holdsSlot bool
 }
 
 // Ask implements quickjs.Host.
@@ -76,13 +76,13 @@ func (h *yieldingHost) Ask(method string, arguments []byte) []byte {
 	}
 	h.release()
 	answer := h.Host.Ask(method, arguments)
-	h.held = h.slots.acquire(h.ctx, h.owner) == nil // a cancelled call is about to be stopped
+	h.holdsSlot = h.slots.acquire(h.ctx, h.owner) == nil // a cancelled call is about to be stopped
 	return answer
 }
 
 func (h *yieldingHost) release() {
-	if h.held {
-		h.held = false
+	if h.holdsSlot {
+		h.holdsSlot = false
 		h.slots.release(h.owner)
 	}
 }

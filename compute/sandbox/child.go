@@ -16,11 +16,11 @@ import (
 // Serve runs the functions that a Process sends, until the input ends. folder caches the
 // compiled engine; see quickjs.New.
 func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, folder string) error {
-	debug.SetMaxStack(compilerStack)
+	debug.SetMaxStack(maxStackBytes)
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), maxCalls)) // a function in a long operation occupies a processor
-	c := &child{pool: NewPool(clock, limits), wire: wire{to: out}, calls: map[uint32]*call{}}
-	c.pool.folder = folder
-	if _, err := c.pool.prepare(context.Background()); err != nil {
+	c := &child{pool: NewPool(clock, limits), wire: frameWriter{to: out}, calls: map[uint32]*call{}}
+	c.pool.cacheFolder = folder
+	if _, err := c.pool.ensureEngine(context.Background()); err != nil {
 		return err
 	}
 	debug.FreeOSMemory() // compiling the engine leaves much garbage, and a function could delay a later garbage collection
@@ -32,7 +32,7 @@ func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, 
 	}
 	buffered := bufio.NewReader(in)
 	for {
-		f, err := receive(buffered)
+		f, err := readFrame(buffered)
 		if errors.Is(err, io.EOF) {
 			return nil // functions that still run end with the process
 		}
@@ -45,13 +45,14 @@ func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, 
 	}
 }
 
-// compilerStack bounds the stack of the TypeScript compiler on deeply nested code. The
+// maxStackBytes bounds the stack of the TypeScript compiler on deeply nested code. The
 // process exits beyond it.
-const compilerStack = 128 << 20
+const maxStackBytes = 128 << 20
 
+// child is the state of the child process: its pool and its running calls.
 type child struct {
 	pool *Pool
-	wire wire
+	wire frameWriter
 
 	mu    sync.Mutex
 	calls map[uint32]*call
@@ -61,7 +62,7 @@ type child struct {
 type call struct {
 	child   *child
 	number  uint32
-	wire    *wire
+	wire    *frameWriter
 	lane    *lane // the call's dedicated pipes, or nil if it shares the standard input and output
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -141,13 +142,13 @@ func (k *call) end(r quickjs.Result, err error) {
 	_ = k.wire.send(k.number, kindDone, rest, texts...) // the process exits if its parent is gone
 }
 
-// askSource asks for the code of the function.
+// askSource is the host call that fetches the function's code from the parent.
 const askSource = "source"
 
 // Ask sends a host call to the parent and waits for the reply. It sends nothing once the call
 // is cancelled, so at most one reply is outstanding.
-func (k *call) Ask(what string, arguments []byte) []byte {
-	if k.ctx.Err() == nil && k.wire.send(k.number, kindAsk, arguments, what) == nil {
+func (k *call) Ask(method string, arguments []byte) []byte {
+	if k.ctx.Err() == nil && k.wire.send(k.number, kindAsk, arguments, method) == nil {
 		if k.lane != nil {
 			return k.awaitAnswer()
 		}

@@ -16,6 +16,7 @@ type compilation struct {
 	Failed string            `json:"failed,omitempty"` // the text of any other error
 }
 
+// compile translates TypeScript and returns a compilation as JSON.
 func compile(name, source string) []byte {
 	var c compilation
 	result, err := typescript.Compile(name, source)
@@ -27,7 +28,7 @@ func compile(name, source string) []byte {
 	return text
 }
 
-func compiled(text []byte) (typescript.Compiled, error) {
+func decodeCompilation(text []byte) (typescript.Compiled, error) {
 	var c compilation
 	err := json.Unmarshal(text, &c)
 	switch {
@@ -43,5 +44,5 @@ func compiled(text []byte) (typescript.Compiled, error) {
 
 // Compile translates a TypeScript module to JavaScript.
 func (p *Pool) Compile(_ context.Context, _, name, source string) (typescript.Compiled, error) {
-	return compiled(compile(name, source))
+	return decodeCompilation(compile(name, source))
 }

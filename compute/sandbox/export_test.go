@@ -18,7 +18,7 @@ func (p *Process) KillProcessesOf(owner string) {
 		process.mu.Unlock()
 		if r != nil {
 			process.kill(r)
-			<-r.ended
+			<-r.exited
 		}
 	}
 }
@@ -26,6 +26,6 @@ func (p *Process) KillProcessesOf(owner string) {
 // NewCachedPool returns a pool that reads its engine from EngineFolder.
 func NewCachedPool(limits quickjs.Limits) *Pool {
 	p := NewPool(env.RealClock(), limits)
-	p.folder = EngineFolder
+	p.cacheFolder = EngineFolder
 	return p
 }

@@ -17,10 +17,10 @@ type kind byte
 // The kinds of frames.
 const (
 	kindCall    kind = iota + 1 // to the child: key, name, export, event
-	kindAnswer                  // to the child
+	kindAnswer                  // to the child: the reply to kindAsk
 	kindCancel                  // to the child: the caller is gone
-	kindAsk                     // from the child: what, arguments
-	kindAlive                   // from the child: the function computes and can be stopped
+	kindAsk                     // from the child: a host call with its method and arguments
+	kindAlive                   // from the child: a keepalive; the function is running and can be interrupted
 	kindDone                    // from the child: see encodeDone
 	kindCompile                 // to the child: an empty key, name, an empty export, TypeScript; the value of kindDone is a compilation
 	kindModule                  // like kindCall, for a WebAssembly module
@@ -45,6 +45,7 @@ func (k kind) with(options quickjs.Options) kind {
 // noCall is the call number of the child's first frame, which signals readiness.
 const noCall = 0
 
+// frame is a message between the parent and the child process. The package comment has its layout.
 type frame struct {
 	call    uint32
 	kind    kind
@@ -53,19 +54,19 @@ type frame struct {
 }
 
 const (
-	frameHead     = 9
-	maxFrameBytes = 64 << 20
+	frameHeaderBytes = 9
+	maxFrameBytes    = 64 << 20
 )
 
-// wire writes each frame in a single write.
-type wire struct {
+// frameWriter writes each frame in a single write.
+type frameWriter struct {
 	mu     sync.Mutex
 	to     io.Writer
 	buffer []byte
 }
 
 // send writes a frame that holds the length-prefixed texts and then rest.
-func (w *wire) send(call uint32, k kind, rest []byte, texts ...string) error {
+func (w *frameWriter) send(call uint32, k kind, rest []byte, texts ...string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	b := append(binary.LittleEndian.AppendUint32(append(w.buffer[:0], 0, 0, 0, 0), call), byte(k))
@@ -83,33 +84,33 @@ func (w *wire) send(call uint32, k kind, rest []byte, texts ...string) error {
 	return nil
 }
 
-// receive reads a frame.
-func receive(from io.Reader) (frame, error) {
-	var head [frameHead]byte
+// readFrame reads a frame.
+func readFrame(from io.Reader) (frame, error) {
+	var head [frameHeaderBytes]byte
 	if _, err := io.ReadFull(from, head[:]); err != nil {
 		return frame{}, err
 	}
 	size := binary.LittleEndian.Uint32(head[:])
-	if size < frameHead-4 || size > maxFrameBytes {
+	if size < frameHeaderBytes-4 || size > maxFrameBytes {
 		return frame{}, fmt.Errorf("a frame has %d bytes", size)
 	}
-	f := frame{call: binary.LittleEndian.Uint32(head[4:]), kind: kind(head[8]), content: make([]byte, size-(frameHead-4))}
+	f := frame{call: binary.LittleEndian.Uint32(head[4:]), kind: kind(head[8]), content: make([]byte, size-(frameHeaderBytes-4))}
 	f.options = quickjs.Options{Strict: f.kind&flagStrict != 0, Action: f.kind&flagAction != 0}
 	f.kind &^= flagStrict | flagAction
 	_, err := io.ReadFull(from, f.content)
 	return f, err
 }
 
-var errFrame = errors.New("a frame ends too early")
+var errShortFrame = errors.New("a frame ends too early")
 
 // cutText splits a length-prefixed text off the content.
 func cutText(content []byte) (text string, rest []byte, err error) {
 	if len(content) < 4 {
-		return "", nil, errFrame
+		return "", nil, errShortFrame
 	}
 	n := binary.LittleEndian.Uint32(content)
 	if content = content[4:]; uint64(n) > uint64(len(content)) {
-		return "", nil, errFrame
+		return "", nil, errShortFrame
 	}
 	return string(content[:n]), content[n:], nil
 }
@@ -139,7 +140,7 @@ func encodeDone(r *quickjs.Result, err error) (rest []byte, texts []string) {
 func decodeDone(content []byte) (r quickjs.Result, err error) {
 	took, content, err := cutText(content)
 	if err == nil && len(took) != 8 {
-		err = errFrame
+		err = errShortFrame
 	}
 	if err != nil {
 		return r, err

@@ -24,23 +24,23 @@ import (
 const laneCount = 8
 
 type lane struct {
-	wire    wire
+	wire    frameWriter
 	from    *bufio.Reader
 	replies *env.Replies // the source of from in the parent; nil in the child
 	frames  uint         // frames received
 }
 
-// yieldEvery is the number of frames after which a lane's reader yields. A goroutine that only blocks in system calls
+// framesPerYield is the number of frames after which a lane's reader yields. A goroutine that only blocks in system calls
 // never enters the scheduler. The runtime then preempts it every 10 ms, and after each preemption its monitor thread wakes
 // every 20 µs for a while.
-const yieldEvery = 32
+const framesPerYield = 32
 
 // receive reads the next frame.
 func (l *lane) receive() (frame, error) {
-	if l.frames++; l.frames%yieldEvery == 0 {
+	if l.frames++; l.frames%framesPerYield == 0 {
 		runtime.Gosched()
 	}
-	return receive(l.from)
+	return readFrame(l.from)
 }
 
 func closeAll[T io.Closer](all []T) {
@@ -69,7 +69,7 @@ func openLanes(c *exec.Cmd) (lanes chan *lane, parentEnds []io.Closer, err error
 			return nil, parentEnds, err
 		}
 		parentEnds = append(parentEnds, replies)
-		lanes <- &lane{wire: wire{to: to}, from: bufio.NewReader(replies), replies: replies}
+		lanes <- &lane{wire: frameWriter{to: to}, from: bufio.NewReader(replies), replies: replies}
 	}
 	return lanes, parentEnds, nil
 }
@@ -82,7 +82,7 @@ func inheritedLanes() (out []*lane) {
 		if from == nil || to == nil {
 			break // the parent is an earlier version without lanes
 		}
-		out = append(out, &lane{wire: wire{to: to}, from: bufio.NewReader(from)})
+		out = append(out, &lane{wire: frameWriter{to: to}, from: bufio.NewReader(from)})
 	}
 	return out
 }
@@ -102,7 +102,7 @@ func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number 
 			continue
 		case err != nil:
 			_ = r.kill() // it may have ended
-			return quickjs.Result{}, r.lost()
+			return quickjs.Result{}, r.awaitExit()
 		case reply.kind == kindDone:
 			r.lanes <- l
 			if answerErr != nil {
@@ -110,11 +110,11 @@ func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number 
 			}
 			return decodeDone(reply.content)
 		case reply.kind == kindAsk:
-			if err := r.answer(&l.wire, number, reply.content, f, host); err != nil {
+			if err := r.serveHostCall(&l.wire, number, reply.content, f, host); err != nil {
 				answerErr = err
 			}
 		}
-		if watch.began = false; ctx.Err() != nil {
+		if watch.measuring = false; ctx.Err() != nil {
 			_ = r.wire.send(number, kindCancel, nil) // the first cancellation may have overtaken the call
 		}
 	}
@@ -123,7 +123,7 @@ func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number 
 // awaitFrame waits up to probeAfter for the next frame.
 func (l *lane) awaitFrame() (frame, error) {
 	l.replies.Timeout = probeAfter
-	if _, err := l.from.Peek(frameHead); err != nil {
+	if _, err := l.from.Peek(frameHeaderBytes); err != nil {
 		return frame{}, err
 	}
 	l.replies.Timeout = 0

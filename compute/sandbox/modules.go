@@ -14,8 +14,8 @@ import (
 // Running modules may exceed it.
 const moduleCacheSize = 16
 
-// modules caches compiled WebAssembly modules by function key.
-type modules struct {
+// moduleCache caches compiled WebAssembly modules by function key.
+type moduleCache struct {
 	mu     sync.Mutex
 	engine *wasi.Engine
 	byKey  map[string]*module
@@ -26,13 +26,13 @@ type module struct {
 	ready    chan struct{} // closed when compiled or err is set
 	compiled *wasi.Module
 	err      error
-	canceled bool // err is set, and the call that compiled was canceled
-	users    int
+	canceled bool          // err is set, and the call that compiled was canceled
+	refs     int           // calls that hold the entry
 	lastUsed time.Duration // time of the last use
 }
 
 // run calls a WebAssembly function. Without an event it only compiles the module.
-func (m *modules) run(ctx context.Context, p *Pool, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
+func (m *moduleCache) run(ctx context.Context, p *Pool, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
 	entry, err := m.load(ctx, p, f, host)
 	if err != nil {
 		return quickjs.Result{}, err
@@ -46,7 +46,7 @@ func (m *modules) run(ctx context.Context, p *Pool, f *Function, event []byte, h
 
 // load returns the compiled entry of a function, which the caller must release. If the call
 // that compiles it is canceled, one of the waiting calls takes over.
-func (m *modules) load(ctx context.Context, p *Pool, f *Function, host quickjs.Host) (*module, error) {
+func (m *moduleCache) load(ctx context.Context, p *Pool, f *Function, host quickjs.Host) (*module, error) {
 	for {
 		engine, entry, first, err := m.acquire(ctx, p, f.Key)
 		if err != nil {
@@ -95,7 +95,7 @@ func (entry *module) wait(engine *wasi.Engine, host quickjs.Host) {
 
 // acquire returns the cache entry of a function, and whether this call is the first and must
 // compile it.
-func (m *modules) acquire(ctx context.Context, p *Pool, key string) (engine *wasi.Engine, entry *module, first bool, err error) {
+func (m *moduleCache) acquire(ctx context.Context, p *Pool, key string) (engine *wasi.Engine, entry *module, first bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.engine == nil {
@@ -111,16 +111,16 @@ func (m *modules) acquire(ctx context.Context, p *Pool, key string) (engine *was
 		entry, first = &module{ready: make(chan struct{})}, true
 		m.byKey[key] = entry
 	}
-	entry.users++
+	entry.refs++
 	return m.engine, entry, first, nil
 }
 
 // release evicts a module that failed to compile, and the least recently used ones above the
 // cache size.
-func (m *modules) release(p *Pool, key string, entry *module) {
+func (m *moduleCache) release(p *Pool, key string, entry *module) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	entry.users--
+	entry.refs--
 	entry.lastUsed = p.clock.Monotonic()
 	if entry.err != nil && m.byKey[key] == entry {
 		delete(m.byKey, key)
@@ -128,7 +128,7 @@ func (m *modules) release(p *Pool, key string, entry *module) {
 	for len(m.byKey) > moduleCacheSize {
 		oldest := ""
 		for k, other := range m.byKey {
-			if other.users == 0 && (oldest == "" || other.lastUsed < m.byKey[oldest].lastUsed) {
+			if other.refs == 0 && (oldest == "" || other.lastUsed < m.byKey[oldest].lastUsed) {
 				oldest = k
 			}
 		}
@@ -140,7 +140,7 @@ func (m *modules) release(p *Pool, key string, entry *module) {
 	}
 }
 
-func (m *modules) close() {
+func (m *moduleCache) close() {
 	if m.engine != nil {
 		m.engine.Close()
 	}

@@ -19,22 +19,22 @@ const (
 
 // Pool runs functions in this process. It keeps idle instances for the next call of the same function.
 type Pool struct {
-	clock  env.Clock
-	limits quickjs.Limits
-	folder string // see quickjs.New
+	clock       env.Clock
+	limits      quickjs.Limits
+	cacheFolder string // caches the compiled engine; see quickjs.New
 
 	engineMu sync.Mutex // held while the engine is created
 	engine   *quickjs.Engine
 
-	modules modules
+	modules moduleCache
 
-	mu        sync.Mutex
-	idle      []idleInstance // most recently used last
-	idleBytes int            // memory of the idle instances
-	closed    bool
-	calls     sync.WaitGroup
-	swept     chan struct{} // closed when the sweeper exits; nil if none runs
-	stop      chan struct{}
+	mu          sync.Mutex
+	idle        []idleInstance // most recently used last
+	idleBytes   int            // memory of the idle instances
+	closed      bool
+	calls       sync.WaitGroup
+	sweeperDone chan struct{} // closed when the sweeper exits; nil if none runs
+	stop        chan struct{}
 }
 
 type idleInstance struct {
@@ -57,7 +57,7 @@ func (p *Pool) Close() {
 	}
 	p.closed = true
 	close(p.stop)
-	swept := p.swept
+	swept := p.sweeperDone
 	p.mu.Unlock()
 	p.calls.Wait()
 	if swept != nil {
@@ -106,21 +106,21 @@ func (p *Pool) load(ctx context.Context, f *Function, host quickjs.Host) (*quick
 	if err != nil {
 		return nil, err
 	}
-	engine, err := p.prepare(ctx)
+	engine, err := p.ensureEngine(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return engine.LoadWith(ctx, host, f.Name, source, p.limits, f.Options)
 }
 
-// prepare creates the engine on first use.
-func (p *Pool) prepare(ctx context.Context) (*quickjs.Engine, error) {
+// ensureEngine creates the engine on first use.
+func (p *Pool) ensureEngine(ctx context.Context) (*quickjs.Engine, error) {
 	p.engineMu.Lock()
 	defer p.engineMu.Unlock()
 	if p.engine != nil {
 		return p.engine, nil
 	}
-	engine, err := quickjs.New(ctx, p.clock, p.folder)
+	engine, err := quickjs.New(ctx, p.clock, p.cacheFolder)
 	if err == nil {
 		p.engine = engine
 	}
@@ -167,9 +167,9 @@ func (p *Pool) release(key string, i *quickjs.Instance) {
 	for p.idleBytes > maxIdleBytes {
 		p.drop(1)
 	}
-	if p.swept == nil && !p.closed {
-		p.swept = make(chan struct{})
-		go p.sweep(p.swept)
+	if p.sweeperDone == nil && !p.closed {
+		p.sweeperDone = make(chan struct{})
+		go p.sweep(p.sweeperDone)
 	}
 }
 
@@ -200,7 +200,7 @@ func (p *Pool) sweep(done chan struct{}) {
 		}
 		p.drop(n)
 		if len(p.idle) == 0 {
-			p.swept = nil
+			p.sweeperDone = nil
 			p.mu.Unlock()
 			return
 		}

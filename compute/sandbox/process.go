@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// stuckAfter is how long a function may be silent. A running function sends regular
+	// stuckTimeout is how long a function may be silent. A running function sends regular
 	// keepalives, except during a long operation of the engine.
-	stuckAfter = 2 * time.Second
+	stuckTimeout = 2 * time.Second
 	// probeAfter is the silence after which the watchdog counts the process's CPU time
 	// instead of wall time, because a busy machine may give it little.
-	probeAfter = stuckAfter / 4
-	// starvedAfter is the silence after which a process that gets no CPU time is killed.
-	starvedAfter = 2 * time.Minute
+	probeAfter = stuckTimeout / 4
+	// starvationTimeout is the silence after which a process that gets no CPU time is killed.
+	starvationTimeout = 2 * time.Minute
 	// processIdleTimeout is how long a process waits for the next call.
 	processIdleTimeout = time.Minute
 )
@@ -36,32 +36,32 @@ type Process struct {
 	slots   callSlots
 	actions []*actionProcess // they use these slots; mu guards their calls and lastOwner
 
-	mu     sync.Mutex
-	active *subprocess // nil if no process runs
-	next   *subprocess // replaces active once it is warm; may be nil
-	all    map[*subprocess]struct{}
-	closed bool
-	work   sync.WaitGroup
+	mu         sync.Mutex
+	active     *subprocess // nil if no process runs
+	next       *subprocess // replaces active once it is warm; may be nil
+	all        map[*subprocess]struct{}
+	closed     bool
+	goroutines sync.WaitGroup
 }
 
 // subprocess is the parent's handle on one child process.
 type subprocess struct {
-	wire  wire
-	stdin io.Closer
-	pid   int
-	kill  func() error
-	lanes chan *lane    // the free lanes (dedicated pipes for one call; see lanes.go)
-	ready chan struct{} // closed when it takes calls
-	ended chan struct{}
+	wire   frameWriter
+	stdin  io.Closer
+	pid    int
+	kill   func() error
+	lanes  chan *lane    // the free lanes (dedicated pipes for one call; see lanes.go)
+	ready  chan struct{} // closed when it takes calls
+	exited chan struct{}
 
-	mu       sync.Mutex
-	last     uint32 // the last call number
-	calls    map[uint32]pendingCall
-	lastUsed time.Duration // when the last call ended
-	draining bool          // it gets no new calls and exits after the last one
-	code     []Function    // loaded functions, to warm up the successor
-	bytes    int           // size of their code
-	warm     chan struct{} // closed when it has loaded the functions of its predecessor
+	mu          sync.Mutex
+	lastCall    uint32 // the last call number
+	calls       map[uint32]pendingCall
+	lastUsed    time.Duration // when the last call ended
+	draining    bool          // it gets no new calls and exits after the last one
+	loaded      []Function    // loaded functions, to warm up the successor
+	loadedBytes int           // size of their code
+	warm        chan struct{} // closed when it has loaded the functions of its predecessor
 }
 
 // pendingCall receives the child's frames for one call.
@@ -94,7 +94,7 @@ func (p *Process) Close() {
 	for _, a := range p.actions {
 		a.Close()
 	}
-	p.work.Wait()
+	p.goroutines.Wait()
 }
 
 // begin registers a call with the active process, and starts one if needed.
@@ -118,8 +118,8 @@ func (p *Process) begin() (r *subprocess, pending pendingCall, err error) {
 func (r *subprocess) begin() pendingCall {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.last++
-	pending := pendingCall{r.last, make(chan frame, 1), make(chan struct{})}
+	r.lastCall++
+	pending := pendingCall{r.lastCall, make(chan frame, 1), make(chan struct{})}
 	r.calls[pending.number] = pending
 	return pending
 }
@@ -157,8 +157,8 @@ func (p *Process) start() (*subprocess, error) {
 		closeAll(parentEnds)
 		return nil, errors.Join(ErrStart, err, stdin.Close())
 	}
-	r := &subprocess{lanes: lanes, wire: wire{to: stdin}, stdin: stdin, pid: c.Process.Pid, kill: c.Process.Kill, ready: make(chan struct{}), warm: make(chan struct{}), ended: make(chan struct{}), calls: map[uint32]pendingCall{}, lastUsed: p.clock.Monotonic()}
-	p.work.Go(func() {
+	r := &subprocess{lanes: lanes, wire: frameWriter{to: stdin}, stdin: stdin, pid: c.Process.Pid, kill: c.Process.Kill, ready: make(chan struct{}), warm: make(chan struct{}), exited: make(chan struct{}), calls: map[uint32]pendingCall{}, lastUsed: p.clock.Monotonic()}
+	p.goroutines.Go(func() {
 		defer closeAll(parentEnds)
 		r.listen(out)
 		_ = c.Process.Kill() // it may still run after a malformed frame
@@ -170,10 +170,10 @@ func (p *Process) start() (*subprocess, error) {
 		p.forget(r)
 		delete(p.all, r)
 		p.mu.Unlock()
-		close(r.ended)
+		close(r.exited)
 	})
 	p.all[r] = struct{}{}
-	p.work.Go(func() { p.retire(r) })
+	p.goroutines.Go(func() { p.stopWhenIdle(r) })
 	return r, nil
 }
 
@@ -191,16 +191,16 @@ func (c *stderrHead) Write(b []byte) (int, error) {
 // listen routes the child's frames to their calls until the child exits.
 func (r *subprocess) listen(out io.Reader) {
 	buffered := bufio.NewReader(out)
-	for began := false; ; {
-		f, err := receive(buffered)
+	for isReady := false; ; {
+		f, err := readFrame(buffered)
 		if err != nil {
 			return
 		}
 		if f.call == noCall {
-			if began { // a second ready frame means that the child is compromised
+			if isReady { // a second ready frame means that the child is compromised
 				return
 			}
-			began = true
+			isReady = true
 			close(r.ready)
 			continue
 		}
@@ -217,13 +217,13 @@ func (r *subprocess) listen(out io.Reader) {
 	}
 }
 
-// retire stops the process once it has been idle for processIdleTimeout.
-func (p *Process) retire(r *subprocess) {
+// stopWhenIdle stops the process once it has been idle for processIdleTimeout.
+func (p *Process) stopWhenIdle(r *subprocess) {
 	t := p.clock.Timer(processIdleTimeout)
 	defer t.Stop()
 	for {
 		select {
-		case <-r.ended:
+		case <-r.exited:
 			return
 		case <-t.C():
 		}
@@ -238,7 +238,7 @@ func (p *Process) retire(r *subprocess) {
 		p.mu.Unlock()
 		if idle {
 			_ = r.stdin.Close() // the child exits at EOF
-			<-r.ended
+			<-r.exited
 			return
 		}
 		t.Reset(max(remaining, time.Second))
@@ -262,7 +262,7 @@ func (p *Process) Compile(ctx context.Context, owner, name, source string) (type
 	if err != nil {
 		return typescript.Compiled{}, err
 	}
-	return compiled(r.Value)
+	return decodeCompilation(r.Value)
 }
 
 // invoke acquires a slot and runs a call in the active process.
@@ -285,7 +285,7 @@ func (p *Process) invokeIn(ctx context.Context, r *subprocess, pending pendingCa
 	defer func() { r.end(pending, p.clock.Monotonic()) }()
 	select {
 	case <-r.ready:
-	case <-r.ended:
+	case <-r.exited:
 		return quickjs.Result{}, ErrStart
 	case <-ctx.Done():
 		return quickjs.Result{}, ctx.Err()
@@ -294,14 +294,14 @@ func (p *Process) invokeIn(ctx context.Context, r *subprocess, pending pendingCa
 		select {
 		case l := <-r.lanes:
 			if err := l.wire.send(pending.number, frameKind.with(f.Options), content, f.Key, f.Name, f.Export); err != nil {
-				return quickjs.Result{}, r.lost()
+				return quickjs.Result{}, r.awaitExit()
 			}
 			return p.runOnLane(ctx, r, l, pending.number, f, host)
 		default:
 		}
 	}
 	if err := r.wire.send(pending.number, frameKind.with(f.Options), content, f.Key, f.Name, f.Export); err != nil {
-		return quickjs.Result{}, r.lost()
+		return quickjs.Result{}, r.awaitExit()
 	}
 	watch := watchdog{clock: p.clock, process: r.pid}
 	silent := p.clock.Timer(probeAfter)
@@ -313,22 +313,22 @@ func (p *Process) invokeIn(ctx context.Context, r *subprocess, pending pendingCa
 				return decodeDone(output.content)
 			}
 			if output.kind == kindAsk {
-				if err := r.answer(&r.wire, pending.number, output.content, f, host); err != nil {
+				if err := r.serveHostCall(&r.wire, pending.number, output.content, f, host); err != nil {
 					return quickjs.Result{}, err
 				}
 			}
-			watch.began = false
+			watch.measuring = false
 			silent.Reset(probeAfter)
 		case <-canceled:
 			canceled = nil
-			_ = r.wire.send(pending.number, kindCancel, nil) // a dead process is noticed through r.ended
+			_ = r.wire.send(pending.number, kindCancel, nil) // a dead process is noticed through r.exited
 		case <-silent.C():
 			if err := p.checkSilence(r, f, &watch); err != nil {
 				return quickjs.Result{}, err
 			}
 			silent.Reset(probeAfter)
-		case <-r.ended:
-			return quickjs.Result{}, r.lost()
+		case <-r.exited:
+			return quickjs.Result{}, r.awaitExit()
 		}
 	}
 }
@@ -339,23 +339,23 @@ func (p *Process) checkSilence(r *subprocess, f *Function, watch *watchdog) erro
 	stuck, starved := watch.check()
 	switch {
 	case !stuck:
-		if watch.worked >= probeAfter {
+		if watch.cpuElapsed >= probeAfter {
 			p.startSuccessor(r)
 		}
 		return nil
 	case starved:
-		p.log.Warn("the process of the functions is killed: it gets no time from the processors", "silent", starvedAfter)
+		p.log.Warn("the process of the functions is killed: it gets no time from the processors", "silent", starvationTimeout)
 		p.kill(r)
-		return r.lost()
+		return r.awaitExit()
 	}
 	p.log.Warn("the process of the functions is killed: a function does not stop", "function", f.Name)
 	p.kill(r)
-	return &quickjs.Error{Reason: quickjs.Time, Message: "the function was killed: an operation of it took longer than " + stuckAfter.String()}
+	return &quickjs.Error{Reason: quickjs.Time, Message: "the function was killed: an operation of it took longer than " + stuckTimeout.String()}
 }
 
-// answer serves one host call of a function.
-func (r *subprocess) answer(to *wire, number uint32, question []byte, f *Function, host quickjs.Host) error {
-	method, arguments, err := cutText(question)
+// serveHostCall serves one host call of a function.
+func (r *subprocess) serveHostCall(to *frameWriter, number uint32, request []byte, f *Function, host quickjs.Host) error {
+	method, arguments, err := cutText(request)
 	var out []byte
 	switch {
 	case err != nil:
@@ -373,39 +373,39 @@ func (r *subprocess) answer(to *wire, number uint32, question []byte, f *Functio
 		return err
 	}
 	if to.send(number, kindAnswer, out) != nil {
-		return r.lost()
+		return r.awaitExit()
 	}
 	return nil
 }
 
-// lost waits for the process to exit and returns ErrLost.
-func (r *subprocess) lost() error {
-	<-r.ended
+// awaitExit waits for the process to exit and returns ErrLost.
+func (r *subprocess) awaitExit() error {
+	<-r.exited
 	return ErrLost
 }
 
 // watchdog measures the silence of a function, starting at probeAfter.
 type watchdog struct {
-	clock   env.Clock
-	process int           // its pid
-	began   bool          // a silence is being measured; each frame resets it
-	at      time.Duration // monotonic time at the start
-	used    time.Duration // CPU time of the process at the start
-	worked  time.Duration // CPU time since then
+	clock      env.Clock
+	process    int           // its pid
+	measuring  bool          // a silence is being measured; each frame resets it
+	startedAt  time.Duration // monotonic time at the start
+	cpuAtStart time.Duration // CPU time of the process at the start
+	cpuElapsed time.Duration // CPU time since then
 }
 
 // check reports whether the silence is too long, and whether the cause is a starved process.
 func (s *watchdog) check() (stuck, starved bool) {
 	now := s.clock.Monotonic()
 	used, known := env.ProcessorTimeOf(s.process)
-	if !s.began {
-		s.began, s.at, s.used, s.worked = true, now, used, 0
+	if !s.measuring {
+		s.measuring, s.startedAt, s.cpuAtStart, s.cpuElapsed = true, now, used, 0
 		return false, false
 	}
-	s.worked = now - s.at
-	if starved = s.worked >= starvedAfter; known {
-		s.worked = min(s.worked, used-s.used)
+	s.cpuElapsed = now - s.startedAt
+	if starved = s.cpuElapsed >= starvationTimeout; known {
+		s.cpuElapsed = min(s.cpuElapsed, used-s.cpuAtStart)
 	}
-	stuck = s.worked >= stuckAfter-probeAfter
+	stuck = s.cpuElapsed >= stuckTimeout-probeAfter
 	return stuck || starved, starved && !stuck
 }

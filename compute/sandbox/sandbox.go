@@ -20,8 +20,9 @@
 //	| length of the rest | call    | kind   | content |
 //	| 4 bytes            | 4 bytes | 1 byte |         |
 //
-// The child begins with a frame of noCall, when it is ready. A call begins with kindCall (key, name, export and event), and ends with kindDone. Between
-// them the child may ask (kindAsk: what, arguments), one question at a time, and gets kindAnswer. Numbers are little-endian; a text is preceded by its length in 4 bytes.
+// The child begins with a frame of noCall, when it is ready. A call begins with kindCall (key, name, export and event), and
+// ends with kindDone. Between them the child may make host calls (kindAsk: method, arguments), one at a time, and gets
+// kindAnswer for each. Numbers are little-endian; a string is preceded by its length in 4 bytes.
 package sandbox
 
 import (

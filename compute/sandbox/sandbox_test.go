@@ -70,7 +70,7 @@ func TestModules(t *testing.T) {
 	}
 	both(t, func(t *testing.T, r runs) {
 		for range 2 {
-			if got, err := r.Run(t.Context(), module("ask", wasitest.Asking("get", `["a","b"]`)), []byte(`{}`), host{}); err != nil || string(got.Value) != `["a","b"]` {
+			if got, err := r.Run(t.Context(), module("ask", wasitest.HostCallProgram("get", `["a","b"]`)), []byte(`{}`), host{}); err != nil || string(got.Value) != `["a","b"]` {
 				t.Errorf("%s, %v", got.Value, err)
 			}
 		}

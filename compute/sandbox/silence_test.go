@@ -38,7 +38,7 @@ func TestSilence(t *testing.T) {
 	for _, step := range []struct {
 		now            time.Duration
 		stuck, starved bool
-	}{{probeAfter, false, false}, {probeAfter + 10*time.Second, false, false}, {probeAfter + starvedAfter, true, true}} {
+	}{{probeAfter, false, false}, {probeAfter + 10*time.Second, false, false}, {probeAfter + starvationTimeout, true, true}} {
 		clock.now = step.now
 		if stuck, starved := s.check(); stuck != step.stuck || starved != step.starved {
 			t.Errorf("after %s: stuck %v, starved %v", step.now, stuck, starved)
@@ -46,8 +46,8 @@ func TestSilence(t *testing.T) {
 	}
 	s = watchdog{clock: clock, process: os.Getpid()}
 	s.check()
-	s.used = -time.Hour // as if this process had worked since
-	clock.now += stuckAfter
+	s.cpuAtStart = -time.Hour // as if this process had worked since
+	clock.now += stuckTimeout
 	if stuck, starved := s.check(); !stuck || starved {
 		t.Errorf("a function that keeps its process busy: stuck %v, starved %v", stuck, starved)
 	}

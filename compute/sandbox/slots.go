@@ -9,7 +9,7 @@ import (
 const (
 	// maxCalls bounds the concurrent calls of a process, and thereby its memory.
 	maxCalls = 32
-	// MaxCallsPerOwner bounds the concurrent calls of one owner, so that other owners soon get a slot.
+	// MaxCallsPerOwner bounds the concurrent calls of one owner (tenant), so that other owners soon get a slot.
 	MaxCallsPerOwner = maxCalls * 3 / 4
 )
 

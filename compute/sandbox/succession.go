@@ -19,18 +19,18 @@ const maxWarmupBytes = 8 << 20
 func (r *subprocess) keepForWarmup(f *Function, source string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if f.Module || r.bytes+len(source) > maxWarmupBytes || slices.ContainsFunc(r.code, func(known Function) bool { return known.Key == f.Key }) {
+	if f.Module || r.loadedBytes+len(source) > maxWarmupBytes || slices.ContainsFunc(r.loaded, func(known Function) bool { return known.Key == f.Key }) {
 		return
 	}
-	r.bytes += len(source)
-	r.code = append(r.code, Function{Key: f.Key, Name: f.Name, Owner: f.Owner, Options: f.Options, Source: func() (string, error) { return source, nil }})
+	r.loadedBytes += len(source)
+	r.loaded = append(r.loaded, Function{Key: f.Key, Name: f.Name, Owner: f.Owner, Options: f.Options, Source: func() (string, error) { return source, nil }})
 }
 
 // warmUp loads the functions of a process into its successor.
 func (p *Process) warmUp(old, next *subprocess) {
 	defer close(next.warm)
 	old.mu.Lock()
-	all := slices.Clone(old.code)
+	all := slices.Clone(old.loaded)
 	old.mu.Unlock()
 	for i := range all {
 		_, err := p.invokeIn(context.Background(), next, next.begin(), kindCall, &all[i], nil, nil)
@@ -53,7 +53,7 @@ func (p *Process) startSuccessor(r *subprocess) {
 		return
 	}
 	p.next = next
-	p.work.Go(func() { p.warmUp(r, next) })
+	p.goroutines.Go(func() { p.warmUp(r, next) })
 }
 
 // switchOver activates the successor if it is warm or no process is active. The caller holds p.mu.

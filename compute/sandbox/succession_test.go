@@ -56,7 +56,7 @@ func TestSuccession(t *testing.T) {
 	if got := <-result; got != "7" {
 		t.Errorf("in the old process: %s", got)
 	}
-	<-old.ended
+	<-old.exited
 	if len(p.all) != 1 {
 		t.Errorf("%d processes run, want 1", len(p.all))
 	}

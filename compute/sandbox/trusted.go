@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
 
-// HybridRunner runs the JavaScript of trusted owners in a Pool, which saves the round trip to the Process. The compiler,
-// WebAssembly modules and all other owners use the Process.
+// HybridRunner runs the JavaScript of trusted owners (tenants) in a Pool, which saves the round trip to the Process. The
+// compiler, WebAssembly modules and all other owners use the Process.
 type HybridRunner struct {
 	*Process
 	Pool   *Pool

@@ -20,11 +20,11 @@ var macros = map[string]string{
 type field struct {
 	name        string
 	first, last int
-	names       string // of the values from first on; a field with names is cyclic
+	names       string // space-separated names of the values, starting at first; a field with names is cyclic
 	extended    bool   // its text had a full name or a range that wraps around
 }
 
-func fields() [5]field {
+func cronFields() [5]field {
 	return [5]field{
 		{name: "minute", last: 59},
 		{name: "hour", last: 23},
@@ -88,15 +88,15 @@ func (s *Schedule) parseZone(text string) error {
 }
 
 func (s *Schedule) parseInterval(text string) (err error) {
-	if s.every, err = time.ParseDuration(text); err != nil || s.every < Shortest || s.every%time.Millisecond != 0 {
-		return fmt.Errorf("want a duration of %s or more after every, as in every 10m", Shortest)
+	if s.interval, err = time.ParseDuration(text); err != nil || s.interval < MinInterval || s.interval%time.Millisecond != 0 {
+		return fmt.Errorf("want a duration of %s or more after every, as in every 10m", MinInterval)
 	}
 	return nil
 }
 
 func (s *Schedule) parseFields(parts []string) (err error) {
 	sets := [...]*uint64{&s.minutes, &s.hours, &s.days, &s.months, &s.weekdays}
-	for i, f := range fields() {
+	for i, f := range cronFields() {
 		if *sets[i], err = f.parse(parts[i]); err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -120,7 +120,7 @@ func (f *field) parse(text string) (set uint64, err error) {
 				return 0, fmt.Errorf("%q is not a step above zero", by)
 			}
 		}
-		first, last, err := f.bounds(span, stepped)
+		first, last, err := f.parseRange(span, stepped)
 		if err != nil {
 			return 0, err
 		}
@@ -141,18 +141,18 @@ func (f *field) parse(text string) (set uint64, err error) {
 	return set, nil
 }
 
-// bounds reads a star, a value or a range. A single value with a step is a range to the end of the field.
-func (f *field) bounds(span string, stepped bool) (first, last int, err error) {
+// parseRange reads a star, a value or a range. A single value with a step is a range to the end of the field.
+func (f *field) parseRange(span string, stepped bool) (first, last int, err error) {
 	if span == "*" {
 		return f.first, f.last, nil
 	}
 	from, to, ranged := strings.Cut(span, "-")
-	if first, err = f.number(from); err != nil {
+	if first, err = f.parseValue(from); err != nil {
 		return 0, 0, err
 	}
 	switch {
 	case ranged:
-		last, err = f.number(to)
+		last, err = f.parseValue(to)
 		return first, last, err
 	case stepped:
 		return first, f.last, nil
@@ -160,7 +160,7 @@ func (f *field) bounds(span string, stepped bool) (first, last int, err error) {
 	return first, first, nil
 }
 
-func (f *field) number(text string) (int, error) {
+func (f *field) parseValue(text string) (int, error) {
 	for i, name := range strings.Fields(f.names) {
 		if text == name[:3] || text == name {
 			f.extended = f.extended || len(text) > 3

@@ -19,8 +19,8 @@ import (
 
 // Schedule is an infinite sequence of times.
 type Schedule struct {
-	text  string
-	every time.Duration // 0 for a cron expression
+	text     string
+	interval time.Duration // 0 for a cron expression
 	// Each field is a bit set of the matching values.
 	minutes, hours, days, months, weekdays uint64
 	eitherDay                              bool           // both day fields are restricted, and either may match
@@ -28,8 +28,8 @@ type Schedule struct {
 	extended                               bool
 }
 
-// Shortest is the shortest time between two runs.
-const Shortest = time.Second
+// MinInterval is the shortest time between two runs.
+const MinInterval = time.Second
 
 const allHours = 1<<24 - 1
 
@@ -42,21 +42,21 @@ func (s *Schedule) Extended() bool { return s.extended }
 
 // Next returns the first scheduled time after the given one, in Unix milliseconds.
 func (s *Schedule) Next(after int64) int64 {
-	if s.every > 0 {
-		every := s.every.Milliseconds()
+	if s.interval > 0 {
+		every := s.interval.Milliseconds()
 		return (after/every + 1) * every
 	}
 	switch {
 	case s.zone == nil:
-		return s.nextLocal(after)
+		return s.nextWallTime(after)
 	case s.hours == allHours:
 		return s.nextHourly(after)
 	}
 	return s.nextTimeOfDay(after)
 }
 
-// nextLocal returns the first matching wall time after the given one. Wall times are encoded as if they were UTC.
-func (s *Schedule) nextLocal(after int64) int64 {
+// nextWallTime returns the first matching wall time after the given one. Wall times are encoded as if they were UTC.
+func (s *Schedule) nextWallTime(after int64) int64 {
 	at, _ := s.next(time.UnixMilli(after).UTC()) // Parse has checked that one exists
 	return at.UnixMilli()
 }
@@ -67,8 +67,8 @@ func (s *Schedule) Latest(after, now int64) (int64, bool) {
 	if at > now {
 		return 0, false
 	}
-	if s.every > 0 {
-		return now - now%s.every.Milliseconds(), true
+	if s.interval > 0 {
+		return now - now%s.interval.Milliseconds(), true
 	}
 	for back := int64(time.Hour / time.Millisecond); now-back > at; back *= 2 { // searching back from now is faster for frequent schedules
 		if later := s.Next(now - back); later <= now {
@@ -88,13 +88,14 @@ func (s *Schedule) Latest(after, now int64) (int64, bool) {
 // maxSearchYears bounds the wait for a matching day. The worst case is 29 February on a given weekday.
 const maxSearchYears = 41
 
+// next returns the first minute after the given time that matches the cron fields, or false if none does within maxSearchYears.
 func (s *Schedule) next(after time.Time) (time.Time, bool) {
 	at := after.Truncate(time.Minute).Add(time.Minute)
 	for until := at.Year() + maxSearchYears; at.Year() <= until; {
 		switch {
 		case s.months&(1<<at.Month()) == 0:
 			at = time.Date(at.Year(), at.Month()+1, 1, 0, 0, 0, 0, time.UTC)
-		case !s.onDay(at):
+		case !s.matchesDay(at):
 			at = time.Date(at.Year(), at.Month(), at.Day()+1, 0, 0, 0, 0, time.UTC)
 		case s.hours>>at.Hour()&1 == 0:
 			at = at.Truncate(time.Hour).Add(time.Hour)
@@ -107,7 +108,7 @@ func (s *Schedule) next(after time.Time) (time.Time, bool) {
 	return at, false
 }
 
-func (s *Schedule) onDay(at time.Time) bool {
+func (s *Schedule) matchesDay(at time.Time) bool {
 	day, weekday := s.days&(1<<at.Day()) != 0, s.weekdays&(1<<at.Weekday()) != 0
 	if s.eitherDay {
 		return day || weekday

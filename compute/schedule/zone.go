@@ -24,11 +24,11 @@ func (s *Schedule) transition(from, to int64) int64 {
 
 // nextTimeOfDay returns the instant at which the clocks first reach a matching wall time that they have not shown yet.
 func (s *Schedule) nextTimeOfDay(after int64) int64 {
-	shown := s.zone.Local(after)
+	latestWallTime := s.zone.Local(after)
 	if s.offset(after-day) > s.offset(after) { // the clocks were set back
-		shown = max(shown, s.zone.Local(s.transition(after-day, after)-1))
+		latestWallTime = max(latestWallTime, s.zone.Local(s.transition(after-day, after)-1))
 	}
-	local := s.nextLocal(shown)
+	local := s.nextWallTime(latestWallTime)
 	at := s.zone.Instant(local)
 	if s.zone.Local(at) != local { // the clocks skip it
 		return s.transition(at-day, at)
@@ -40,7 +40,7 @@ func (s *Schedule) nextTimeOfDay(after int64) int64 {
 func (s *Schedule) nextHourly(after int64) int64 {
 	for {
 		offset := s.offset(after + 1)
-		at := s.nextLocal(after+offset) - offset
+		at := s.nextWallTime(after+offset) - offset
 		switch horizon := min(at, after+day); {
 		case s.offset(horizon) != offset:
 			after = s.transition(after+1, horizon) - 1

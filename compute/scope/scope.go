@@ -20,8 +20,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Definitions returns the fabric that has the definitions for f: the parent of a region, and otherwise f.
-func Definitions(f *fabric.Fabric) (*fabric.Fabric, error) {
+// DefiningFabric returns the fabric that has the definitions for f: the parent of a region, and otherwise f.
+func DefiningFabric(f *fabric.Fabric) (*fabric.Fabric, error) {
 	if f.Scope.Region == "" {
 		return f, nil
 	}
@@ -41,8 +41,8 @@ func Placement(f *fabric.Fabric, name string) *region.Placement {
 	return nil
 }
 
-// Reads reports whether f is a scope in which the consumers of a stream run.
-func Reads(f *fabric.Fabric, stream string) bool {
+// RunsConsumers reports whether f is a scope in which the consumers of a stream run.
+func RunsConsumers(f *fabric.Fabric, stream string) bool {
 	if p := Placement(f, stream); p != nil {
 		return f.Scope.Region != "" && p.Includes(f.Scope.Region)
 	}
@@ -63,19 +63,19 @@ func Covers(outer, inner *region.Placement) bool {
 	return outer.By != "" || inner.By == "" && !slices.ContainsFunc(Regions(inner), func(name string) bool { return !outer.Includes(name) })
 }
 
-// Locate reports whether a region finds a collection in its parent. It refuses a placed collection of which f holds no rows.
-func Locate(f *fabric.Fabric, name string) (inParent bool, err error) {
-	here := f.Scope.Region
-	parent, err := Definitions(f)
+// IsInParent reports whether f is a region that must look for a collection in its parent. It refuses a placed collection of which f holds no rows.
+func IsInParent(f *fabric.Fabric, name string) (inParent bool, err error) {
+	regionName := f.Scope.Region
+	parent, err := DefiningFabric(f)
 	if err != nil {
 		return false, err
 	}
 	switch p := Placement(parent, name); {
-	case p != nil && here == "":
+	case p != nil && regionName == "":
 		return false, errcode.Fail(errcode.WrongScope, "%s is stored in regions: name one in the header %s", errcode.Quote(name), region.Header)
-	case p != nil && !p.Includes(here):
-		return false, errcode.Fail(errcode.WrongScope, "%s is not placed in region %s", errcode.Quote(name), here)
-	case p != nil || here == "":
+	case p != nil && !p.Includes(regionName):
+		return false, errcode.Fail(errcode.WrongScope, "%s is not placed in region %s", errcode.Quote(name), regionName)
+	case p != nil || regionName == "":
 		return false, nil
 	}
 	_, own := f.Collection(name)
@@ -84,10 +84,10 @@ func Locate(f *fabric.Fabric, name string) (inParent bool, err error) {
 }
 
 // Subject returns the data subject (the person whom a row is about) in a key or an _id. It returns "" unless the key belongs to the named region.
-func Subject(name, key string) string {
+func Subject(regionName, key string) string {
 	_, ofID, _ := strings.Cut(key, "/")
 	for _, candidate := range []string{key, ofID} {
-		if of, ok := region.OfKey(candidate); ok && of == name {
+		if of, ok := region.OfKey(candidate); ok && of == regionName {
 			subject, _ := region.SubjectOf(candidate)
 			return strings.Clone(subject)
 		}
@@ -96,9 +96,9 @@ func Subject(name, key string) string {
 }
 
 // SubjectIn returns the first data subject of the named region that Subject finds in a top-level field of row, or "".
-func SubjectIn(name string, row value.Value) string {
+func SubjectIn(regionName string, row value.Value) string {
 	for _, m := range row.Members() {
-		if subject := Subject(name, m.Value.Str()); subject != "" {
+		if subject := Subject(regionName, m.Value.Str()); subject != "" {
 			return subject
 		}
 	}
@@ -114,7 +114,7 @@ func WatchParent(ctx context.Context, clock env.Clock, f *fabric.Fabric, collect
 	stop := func() {}
 	defer func() { stop() }()
 	for {
-		if parent, err := Definitions(f); err == nil && parent.Observers() != watched {
+		if parent, err := DefiningFabric(f); err == nil && parent.Observers() != watched {
 			stop()
 			watched = parent.Observers()
 			stop = watched.Watch(collection, wake)

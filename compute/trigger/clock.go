@@ -22,15 +22,15 @@ const (
 	maxTimersPerCommit   = 100
 )
 
-// every returns a task that calls fire in a loop. Between calls it waits for the duration that fire returns, but at most for the interval.
-func (t *trigger) every(interval time.Duration, fire func(context.Context) (time.Duration, error)) func(context.Context, func()) error {
-	return func(ctx context.Context, healthy func()) error {
+// pollingTask returns a task that calls fire in a loop. Between calls it waits for the duration that fire returns, but at most for the interval.
+func (t *trigger) pollingTask(interval time.Duration, fire func(context.Context) (time.Duration, error)) func(context.Context, func()) error {
+	return func(ctx context.Context, clearFailure func()) error {
 		for ctx.Err() == nil {
 			wait, err := fire(ctx)
 			if err != nil {
 				return err
 			}
-			healthy()
+			clearFailure()
 			_ = env.Sleep(ctx, t.env.Clock, min(wait, interval)) // the loop checks the context
 		}
 		return ctx.Err()
@@ -60,15 +60,15 @@ func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 		return schedulePollInterval, err
 	}
 	times, err := schedule.Parse(fn.Schedule)
-	if err != nil { // a later version has written it
+	if err != nil { // a later release has written it
 		return 0, err
 	}
-	last, err := function.Fired(ctx, t.env.Fabric, t.function)
+	last, err := function.LastFired(ctx, t.env.Fabric, t.function)
 	if err != nil {
 		return 0, err
 	}
 	return t.fireWhenDue(ctx, t.function, times.Next(max(last, t.consumer.Since)), func(ctx context.Context, tx compute.Tx) error {
-		last, err := function.FiredIn(tx.Storage().View(), t.function)
+		last, err := function.LastFiredIn(tx.Storage().View(), t.function)
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 		if !passed { // another location has published it
 			return nil
 		}
-		if _, err := tx.Storage().Write(function.Fire(t.function, due)); err != nil {
+		if _, err := tx.Storage().Write(function.SetLastFired(t.function, due)); err != nil {
 			return err
 		}
 		event := value.Object(value.Member{Name: "scheduledAt", Value: value.Int(due)})
@@ -86,7 +86,7 @@ func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 
 // fireTimers publishes the timers that are due, and returns how long the caller may sleep.
 func (t *trigger) fireTimers(ctx context.Context) (time.Duration, error) {
-	prefix := function.TimersOf(t.function, t.consumer.Since)
+	prefix := function.TimerPrefix(t.function, t.consumer.Since)
 	v := t.env.Fabric.View()
 	next, err := function.NextTimers(v, prefix, 1)
 	_ = v.Close()
@@ -116,7 +116,7 @@ func (t *trigger) publishTimers(ctx context.Context, tx compute.Tx, prefix strin
 	if len(messages) == 0 { // another location has published them, or they were cancelled
 		return nil
 	}
-	if _, err := storage.Write(function.Fire(prefix, now)); err != nil {
+	if _, err := storage.Write(function.SetLastFired(prefix, now)); err != nil {
 		return err
 	}
 	return tx.Publish(ctx, t.consumer.Stream, messages)

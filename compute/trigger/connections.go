@@ -27,5 +27,5 @@ func (l *Log) CountHostCall(fn *function.Function, method string, args []value.V
 
 // Connections lists the visible streams and collections that a version of a function has used at this location.
 func (l *Log) Connections(fn *function.Function, visible func(name string) bool) []compute.Connection {
-	return slices.DeleteFunc(l.traffic.Of(fn.Name, fn.Version), func(c compute.Connection) bool { return !visible(c.Name) })
+	return slices.DeleteFunc(l.traffic.Connections(fn.Name, fn.Version), func(c compute.Connection) bool { return !visible(c.Name) })
 }

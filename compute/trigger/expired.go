@@ -27,9 +27,9 @@ func (t *trigger) reportExpired(ctx context.Context) (time.Duration, error) {
 	f, c := t.env.Fabric, &t.consumer
 	count, record, err := t.unreportedExpired()
 	if err != nil || count <= 0 || f.WritesRefused() != nil {
-		return outbox.ExpiredInterval, err
+		return outbox.ExpiryCheckInterval, err
 	}
-	fn, err := t.current(ctx)
+	fn, err := t.currentFunction(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -41,7 +41,7 @@ func (t *trigger) reportExpired(ctx context.Context) (time.Duration, error) {
 		With("error", value.String("requests have expired before they were sent: to outlast longer outages, raise the retention of the stream "+c.Stream))
 	batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Payload: value.AppendJSON(nil, fault), JSON: true})
 	_, err = f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{record}, Messages: []fabric.MessagesWrite{{Stream: c.DeadLetters, Batch: batch}}})
-	return outbox.ExpiredInterval, err
+	return outbox.ExpiryCheckInterval, err
 }
 
 // unreportedExpired returns the number of expired requests that no fault has counted, and the record that marks them as reported.

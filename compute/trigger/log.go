@@ -24,8 +24,8 @@ type LogLine struct {
 	Version  string
 	Level    string // debug, info, warn or error
 	Text     string
-	// unpublished marks a line of a function that consumes logs or metrics. Publishing it would trigger that function again.
-	unpublished bool
+	// skipPublish marks a line of a function that consumes logs or metrics. Publishing it would trigger that function again.
+	skipPublish bool
 }
 
 func (l *LogLine) size() int { return 128 + len(l.Text) }
@@ -47,12 +47,12 @@ type Log struct {
 	PipelineTraffic compute.Traffic
 	traffic         compute.Traffic
 
-	mu       sync.Mutex
-	lines    []LogLine
-	bytes    int
-	last     uint64            // the number of the newest line
-	counts   map[string]Counts // by function
-	appended chan struct{}     // closed by the next line; nil without a waiting reader
+	mu         sync.Mutex
+	lines      []LogLine
+	bytes      int
+	lastNumber uint64            // the number of the newest line
+	counts     map[string]Counts // by function
+	appended   chan struct{}     // closed by the next line; nil without a waiting reader
 
 	// These record what has been published to the log and metric streams. They are kept here so that a restarted runner continues from them.
 	publishedLine   uint64
@@ -75,9 +75,9 @@ func (l *Log) Record(fn *function.Function, now int64, r *quickjs.Result, err er
 		return
 	}
 	for _, line := range lines {
-		l.last++
-		entry := LogLine{Number: l.last, At: now, Function: fn.Name, Version: fn.Version, Level: line.Level, Text: line.Text,
-			unpublished: fn.Stream == stream.LogStream || fn.Stream == stream.MetricStream}
+		l.lastNumber++
+		entry := LogLine{Number: l.lastNumber, At: now, Function: fn.Name, Version: fn.Version, Level: line.Level, Text: line.Text,
+			skipPublish: fn.Stream == stream.LogStream || fn.Stream == stream.MetricStream}
 		l.lines, l.bytes = append(l.lines, entry), l.bytes+entry.size()
 	}
 	evicted := 0
@@ -135,7 +135,7 @@ func (l *Log) pendingLines(limit int) (out []LogLine, done func()) {
 	last := l.publishedLine
 	from, _ := slices.BinarySearchFunc(l.lines, last+1, func(line LogLine, n uint64) int { return cmp.Compare(line.Number, n) })
 	for _, line := range l.lines[from:min(len(l.lines), from+limit)] {
-		if last = line.Number; !line.unpublished {
+		if last = line.Number; !line.skipPublish {
 			out = append(out, line)
 		}
 	}

@@ -17,9 +17,9 @@ type LogState struct {
 func (l *Log) State() LogState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := LogState{slices.Clone(l.lines), map[uint64]bool{}, l.last, l.publishedLine, maps.Clone(l.counts), maps.Clone(l.publishedCounts)}
+	s := LogState{slices.Clone(l.lines), map[uint64]bool{}, l.lastNumber, l.publishedLine, maps.Clone(l.counts), maps.Clone(l.publishedCounts)}
 	for _, line := range l.lines {
-		if line.unpublished {
+		if line.skipPublish {
 			s.Unpublished[line.Number] = true
 		}
 	}
@@ -30,10 +30,10 @@ func (l *Log) State() LogState {
 func (l *Log) Restore(s LogState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lines, l.bytes, l.last, l.publishedLine = slices.Clone(s.Lines), 0, s.Last, s.PublishedLine
+	l.lines, l.bytes, l.lastNumber, l.publishedLine = slices.Clone(s.Lines), 0, s.Last, s.PublishedLine
 	l.counts, l.publishedCounts = maps.Clone(s.Counts), maps.Clone(s.PublishedCounts)
 	for i := range l.lines {
 		line := &l.lines[i]
-		line.unpublished, l.bytes = s.Unpublished[line.Number], l.bytes+line.size()
+		line.skipPublish, l.bytes = s.Unpublished[line.Number], l.bytes+line.size()
 	}
 }

@@ -18,13 +18,14 @@ import (
 
 func (r *runner) inRegion() bool { return r.env.Fabric.Scope.Region != "" }
 
+// sweepRegion removes the region's subscriptions that no function needs.
 func (r *runner) sweepRegion(ctx context.Context, _ func()) error {
 	obsolete := func() ([]compute.SubscriptionID, error) {
 		stored, storedErr := r.env.StoredSubscriptions(SubscriptionPrefix)
 		_, needed, err := storedTriggers(r.env)
 		return slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool { return needed[id] }), errors.Join(storedErr, err)
 	}
-	return r.env.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error { return r.removeUnless(ctx, nil, id) })
+	return r.env.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error { return r.removeUnlessNeeded(ctx, nil, id) })
 }
 
 // Provision creates in a region (a child fabric) the collections and streams that the deployment of a function has created in the parent.
@@ -32,7 +33,7 @@ func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *funct
 	if f.Scope.Region == "" {
 		return nil
 	}
-	parent, err := scope.Definitions(f)
+	parent, err := scope.DefiningFabric(f)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func (r *runner) reportTasks() (tasks []compute.Task) {
 		if _, exists := r.env.Fabric.Collection(name); !exists || r.inRegion() { // erasing a person's data in a region would miss these lines
 			return
 		}
-		tasks = append(tasks, compute.Task{Name: "reports to " + name, Run: func(ctx context.Context, healthy func()) error {
+		tasks = append(tasks, compute.Task{Name: "reports to " + name, Run: func(ctx context.Context, clearFailure func()) error {
 			for {
 				messages, done := pending()
 				if len(messages) > 0 {
@@ -32,7 +32,7 @@ func (r *runner) reportTasks() (tasks []compute.Task) {
 					}
 				}
 				done()
-				healthy()
+				clearFailure()
 				if err := env.Sleep(ctx, r.env.Clock, interval); err != nil {
 					return err
 				}

@@ -18,10 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// senders is the number of concurrent requests of one function at a location.
-const senders = 4
+// sendersPerFunction is the number of concurrent requests of one function at a location.
+const sendersPerFunction = 4
 
-// Run runs the triggers of a fabric and publishes its log. It returns when the context has ended and no goroutine of it is left.
+// Run runs the triggers of a fabric and publishes the log of its functions. It returns when the context has ended and all its goroutines have exited.
 func Run(ctx context.Context, env compute.Env, log *Log) {
 	r := &runner{env: env, log: log}
 	compute.NewSupervisor(compute.SupervisorConfig{Fabric: env.Fabric, Definitions: function.Collection, Kind: "function", Tasks: r.tasks,
@@ -87,40 +87,40 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 	switch t.kind {
 	case kindStream:
 		if add("", t.consume); t.consumer.Stream == t.function+ScheduleSuffix {
-			add("/schedule", t.every(schedulePollInterval, t.fireSchedule))
+			add("/schedule", t.pollingTask(schedulePollInterval, t.fireSchedule))
 		}
 	case kindTimers:
 		add("/timers", t.consume)
-		add("/timers/clock", t.every(timerPollInterval, t.fireTimers))
+		add("/timers/clock", t.pollingTask(timerPollInterval, t.fireTimers))
 	case kindRequests:
-		sender := r.sender(t)
-		for i := range senders {
+		sender := r.newSender(t)
+		for i := range sendersPerFunction {
 			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, _ func()) error { return sender.Run(ctx) })
 		}
-		add("/requests/expired", t.every(outbox.ExpiredInterval, t.reportExpired))
+		add("/requests/expired", t.pollingTask(outbox.ExpiryCheckInterval, t.reportExpired))
 		tasks[len(tasks)-1].Cleanup = t.forgetExpired
 	}
 	if r.inRegion() {
 		return tasks // sweepRegion removes the subscription
 	}
-	tasks[0].Cleanup = func(ctx context.Context) error { return r.removeUnless(ctx, r.needed, t.subscription()) }
+	tasks[0].Cleanup = func(ctx context.Context) error { return r.removeUnlessNeeded(ctx, r.needed, t.subscription()) }
 	return tasks
 }
 
-func (r *runner) sender(t *trigger) *outbox.Sender {
+func (r *runner) newSender(t *trigger) *outbox.Sender {
 	grant := func(ctx context.Context) (outbox.Grant, error) {
-		fn, err := t.current(ctx)
+		fn, err := t.currentFunction(ctx)
 		if err != nil {
 			return outbox.Grant{}, err
 		}
 		return outbox.Grant{Hosts: fn.Hosts, Secrets: fn.Secrets, Function: fn}, nil
 	}
 	unsent := func(fn *function.Function, err error) { r.log.Record(fn, r.env.Clock.WallMs(), &quickjs.Result{}, err) }
-	return &outbox.Sender{Env: r.env, Name: t.function, Consumer: t.consumer, Grant: grant, Unsent: unsent}
+	return &outbox.Sender{Env: r.env, Name: t.function, Consumer: t.consumer, Grant: grant, OnFailure: unsent}
 }
 
-// removeUnless removes a subscription unless it is needed.
-func (r *runner) removeUnless(ctx context.Context, needed map[compute.SubscriptionID]bool, id compute.SubscriptionID) error {
+// removeUnlessNeeded removes a subscription unless it is needed.
+func (r *runner) removeUnlessNeeded(ctx context.Context, needed map[compute.SubscriptionID]bool, id compute.SubscriptionID) error {
 	if needed[id] {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
 		return err
 	}
 	for _, id := range stored {
-		err = errors.Join(err, r.removeUnless(ctx, needed, id))
+		err = errors.Join(err, r.removeUnlessNeeded(ctx, needed, id))
 	}
 	return err
 }

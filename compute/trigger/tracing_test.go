@@ -52,7 +52,7 @@ func (l *tracedLocation) expectTraces(name string, want ...string) (batches int)
 	var got []string
 	l.check(stream.EachBatch(v, in, 0, math.MaxUint64, func(_ uint64, batch []delivery.Message) bool {
 		for _, m := range batch {
-			parked, err := delivery.DecodeCopy(m.Copy())
+			parked, err := delivery.DecodeCopy(m.EncodeCopy())
 			l.check(err)
 			got = append(got, l.spans.Path(parked.Trace))
 		}

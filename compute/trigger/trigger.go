@@ -39,8 +39,8 @@ const (
 // SubscriptionPrefix starts the names of the subscriptions of functions.
 const SubscriptionPrefix = "function:"
 
-// maxBatch is the number of messages that may share a transaction.
-const maxBatch = 100
+// maxBatchSize is the number of messages that may share a transaction.
+const maxBatchSize = 100
 
 // Subscription returns the name of a function's subscription. The name changes each time that the function gets a stream,
 // so that a location that learns of a change late removes only the obsolete subscription.
@@ -74,7 +74,7 @@ func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
 	exists := func(collection string) bool { _, ok := env.Fabric.Collection(collection); return ok }
 	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
 	hasTimers := exists(function.Timers) && exists(timers) // without the collection, a stream of that name belongs to a user
-	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) && scope.Reads(env.Fabric, fn.Stream) {
+	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) && scope.RunsConsumers(env.Fabric, fn.Stream) {
 		add(kindStream, fn.Stream, fn.Since)
 	}
 	if exists(requests) && !(fn.Stream == requests && fn.Since == fn.Created) {
@@ -99,10 +99,10 @@ func Declare(ctx context.Context, env compute.Env, fn *function.Function) error 
 // errObsolete interrupts a trigger whose function was dropped or has another stream. The supervisor is about to stop it.
 var errObsolete = fmt.Errorf("the function does not handle the stream any more: %w", compute.ErrRestart)
 
-// current returns the version of the function that is in use.
-func (t *trigger) current(ctx context.Context) (*function.Function, error) {
+// currentFunction returns the version of the function that is in use.
+func (t *trigger) currentFunction(ctx context.Context) (*function.Function, error) {
 	fn, err := function.Find(ctx, t.env.Fabric, t.function)
-	if errors.Is(err, function.ErrNotFound) || err == nil && !t.serves(&fn) {
+	if errors.Is(err, function.ErrNotFound) || err == nil && !t.isNeededBy(&fn) {
 		err = errObsolete
 	}
 	if err != nil {
@@ -111,8 +111,8 @@ func (t *trigger) current(ctx context.Context) (*function.Function, error) {
 	return &fn, nil
 }
 
-// serves reports whether a version of the function needs the trigger.
-func (t *trigger) serves(fn *function.Function) bool {
+// isNeededBy reports whether this version of the function still uses the trigger's subscription.
+func (t *trigger) isNeededBy(fn *function.Function) bool {
 	if t.kind == kindStream {
 		return t.consumer.Stream == fn.Stream && t.consumer.Since == fn.Since
 	}
@@ -120,21 +120,21 @@ func (t *trigger) serves(fn *function.Function) bool {
 }
 
 // consume runs the function for messages until the context ends or an error occurs that no message has caused.
-func (t *trigger) consume(ctx context.Context, healthy func()) error {
-	return t.consumer.ConsumeDeferring(ctx, handler{t, healthy}, maxBatch, t.env.Log.With("function", t.function, "stream", t.consumer.Stream))
+func (t *trigger) consume(ctx context.Context, clearFailure func()) error {
+	return t.consumer.ConsumeDeferring(ctx, handler{t, clearFailure}, maxBatchSize, t.env.Log.With("function", t.function, "stream", t.consumer.Stream))
 }
 
 // handler implements consumer.Handler with the function of a trigger.
 type handler struct {
 	*trigger
-	healthy func()
+	clearFailure func() // called after each successful batch; clears the error that the supervisor reports as the status of the task
 }
 
 // errSplit makes the consumer split a batch before anything has run, because the failure of one action cannot undo the others.
 var errSplit = errors.New("an action handles one message at a time")
 
 func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
-	fn, err := h.current(ctx)
+	fn, err := h.currentFunction(ctx)
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 		errcode.EndSpan(span, err)
 	}
 	if err == nil {
-		h.healthy()
+		h.clearFailure()
 	}
 	return consumer.MarkUnavailable(err)
 }
@@ -177,7 +177,7 @@ func (h handler) startSpans(messages []stream.LeasedMessage) (spans map[int]*tra
 	return spans
 }
 
-// call calls the function for a message. span is that of the message, or nil.
+// call calls the function for a message. span is the message's tracing span, or nil.
 func (h handler) call(ctx context.Context, tx compute.Tx, fn *function.Function, m *stream.LeasedMessage, span *tracing.Span) error {
 	call, err := h.invocation(fn, m)
 	if err != nil {
@@ -196,6 +196,7 @@ func (h handler) callAction(ctx context.Context, fn *function.Function, m *strea
 	return h.env.DB.CallAction(ctx, compute.TxOptions{As: fn, Acks: acks}, call)
 }
 
+// invocation builds the function call for a message. It fails if the chain of functions and pipelines that caused the message is too long.
 func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (compute.Invocation, error) {
 	name, depth := h.consumer.Stream, consumer.Depth(&m.Message)+1
 	if depth > consumer.MaxDepth {
@@ -205,8 +206,9 @@ func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (com
 		Subject: scope.Subject(h.env.Fabric.Scope.Region, string(m.Key))}, nil
 }
 
+// Failed schedules a retry of the message, or moves it to the dead-letter stream after the last attempt.
 func (h handler) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {
-	fn, err := h.current(ctx)
+	fn, err := h.currentFunction(ctx)
 	if err != nil {
 		return err
 	}
@@ -224,7 +226,7 @@ func Description(kind string, details ...value.Member) value.Value {
 
 // describe returns the Description for a message.
 func describe(fn *function.Function, streamName string, m *stream.LeasedMessage) value.Value {
-	key, at, timed := string(m.Key), value.Int(m.EventTime), IsTimed(m.EventTime, m.Properties != nil)
+	key, at, timed := string(m.Key), value.Int(m.EventTime), HasTimerForm(m.EventTime, m.Properties != nil)
 	switch {
 	case timed && streamName == fn.Name+TimersSuffix && function.IsTimerID(key, m.EventTime):
 		return Description("timer", value.Member{Name: "id", Value: value.String(key)}, value.Member{Name: "due", Value: at})
@@ -234,6 +236,6 @@ func describe(fn *function.Function, streamName string, m *stream.LeasedMessage)
 	return Description("stream", value.Member{Name: "stream", Value: value.String(streamName)})
 }
 
-// IsTimed reports whether a message has the form in which schedules and timers are published: an event time and no properties. Queries cannot
+// HasTimerForm reports whether a message has the form in which schedules and timers are published: an event time and no properties. Queries cannot
 // set an event time, dead letters have properties, and package api refuses this form from other publishers.
-func IsTimed(eventTime int64, hasProperties bool) bool { return eventTime != 0 && !hasProperties }
+func HasTimerForm(eventTime int64, hasProperties bool) bool { return eventTime != 0 && !hasProperties }

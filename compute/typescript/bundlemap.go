@@ -16,11 +16,11 @@ type BundleMap struct {
 	segments []segment // by position in the bundle
 }
 
-// segment has 0-based positions.
+// segment maps one position in the bundle to one in a source file. Positions are 0-based.
 type segment struct{ line, column, file, fileLine, fileColumn int32 }
 
-// Place is a 1-based position in a file.
-type Place struct {
+// SourcePosition is a 1-based position in a file.
+type SourcePosition struct {
 	File         string
 	Line, Column int
 }
@@ -28,7 +28,7 @@ type Place struct {
 // These bound how much a rewritten text can grow.
 const (
 	maxFileNameBytes = 512
-	maxPositions     = 100 // later ones remain positions of the bundle
+	maxPositions     = 100 // further positions in a text are not mapped
 )
 
 // ParseBundleMap reads a source map of version 3.
@@ -65,24 +65,24 @@ func ParseBundleMap(text string) (*BundleMap, error) {
 }
 
 // Find maps a 1-based position of the bundle. It reports false for lines that the bundler has generated.
-func (m *BundleMap) Find(line, column int) (Place, bool) {
+func (m *BundleMap) Find(line, column int) (SourcePosition, bool) {
 	next := sort.Search(len(m.segments), func(i int) bool {
 		s := &m.segments[i]
 		return int(s.line) >= line || int(s.line) == line-1 && int(s.column) >= column
 	})
 	for _, s := range m.segments[max(next-1, 0):min(next+1, len(m.segments))] {
 		if int(s.line) == line-1 {
-			return Place{m.files[s.file], int(s.fileLine) + 1, int(s.fileColumn) + 1}, true
+			return SourcePosition{m.files[s.file], int(s.fileLine) + 1, int(s.fileColumn) + 1}, true
 		}
 	}
-	return Place{}, false
+	return SourcePosition{}, false
 }
 
 // RewritePositions rewrites a module's positions in a text, such as a stack trace. It also returns the first of them that is
 // outside of npm packages, if there is one.
-func (m *BundleMap) RewritePositions(name, text string) (rewritten string, own Place) {
+func (m *BundleMap) RewritePositions(name, text string) (rewritten string, firstInUserCode SourcePosition) {
 	if !strings.Contains(text, name+":") {
-		return text, own
+		return text, firstInUserCode
 	}
 	position := regexp.MustCompile(regexp.QuoteMeta(name) + `:(\d+):(\d+)`)
 	count := 0
@@ -92,11 +92,11 @@ func (m *BundleMap) RewritePositions(name, text string) (rewritten string, own P
 		column, _ := strconv.Atoi(parts[2])
 		place, ok := m.Find(line, column)
 		if count++; !ok || count > maxPositions {
-			place = Place{"<bundle>", line, column}
-		} else if own.Line == 0 && !strings.Contains(place.File, "node_modules/") {
-			own = place
+			place = SourcePosition{"<bundle>", line, column}
+		} else if firstInUserCode.Line == 0 && !strings.Contains(place.File, "node_modules/") {
+			firstInUserCode = place
 		}
 		return fmt.Sprintf("%s:%d:%d", place.File, place.Line, place.Column)
 	})
-	return rewritten, own
+	return rewritten, firstInUserCode
 }

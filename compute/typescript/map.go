@@ -43,7 +43,7 @@ func (m Map) Position(line, column int) (int, int) {
 	return foundLine, foundColumn
 }
 
-const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+const base64Digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
 // addDeltas adds the base64 VLQ deltas of a segment to fields, and reports whether the segment has a
 // source position. A digit holds five bits, lowest first, and a continuation bit. The lowest
@@ -51,7 +51,7 @@ const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 func addDeltas(fields *[5]int, segment string) bool {
 	count, value, shift := 0, 0, 0
 	for _, c := range []byte(segment) {
-		digit := strings.IndexByte(digits, c)
+		digit := strings.IndexByte(base64Digits, c)
 		if digit < 0 || count == len(fields) || shift > 30 {
 			return false
 		}

@@ -34,15 +34,15 @@ func (m *Module) Call(ctx context.Context, event []byte, host quickjs.Host) (qui
 	runtime.LockOSThread() // the thread's processor time is measured
 	defer runtime.UnlockOSThread()
 	e := m.engine
-	used := env.ThreadClock(e.machine.Clock)
-	r := &run{host: host, limits: e.limits, asks: e.limits.HostCalls, clock: func() int64 { return int64(used()) }}
-	began := used()
-	computed := func() time.Duration { return used() - began - time.Duration(r.hostTime.Load()) }
-	runCtx, stop := context.WithCancelCause(experimental.WithMemoryAllocator(context.WithValue(context.Background(), runKey{}, r), experimental.MemoryAllocatorFunc(quickjs.Allocate)))
+	cpuTime := env.ThreadClock(e.machine.Clock)
+	r := &callState{host: host, limits: e.limits, hostCallsLeft: e.limits.HostCalls, clock: func() int64 { return int64(cpuTime()) }}
+	began := cpuTime()
+	computeTime := func() time.Duration { return cpuTime() - began - time.Duration(r.hostTime.Load()) }
+	runCtx, stop := context.WithCancelCause(experimental.WithMemoryAllocator(context.WithValue(context.Background(), callStateKey{}, r), experimental.MemoryAllocatorFunc(quickjs.Allocate)))
 	watchDone := make(chan struct{})
 	go func() {
 		defer close(watchDone)
-		r.watch(ctx, runCtx, stop, e.machine.Clock, computed)
+		r.watch(ctx, runCtx, stop, e.machine.Clock, computeTime)
 	}()
 	out, logs := &output{limit: e.limits.Result}, &quickjs.Log{}
 	lines := &logWriter{to: logs}
@@ -50,28 +50,28 @@ func (m *Module) Call(ctx context.Context, event []byte, host quickjs.Host) (qui
 		WithWalltime(func() (int64, int32) { ms := e.machine.Clock.WallMs(); return ms / 1000, int32(ms%1000) * 1e6 }, sys.ClockResolution(time.Millisecond)).
 		WithNanotime(func() int64 { return int64(e.machine.Clock.Monotonic()) }, 1)
 	instance, err := e.runtime.InstantiateModule(runCtx, m.compiled, config) // this runs _start
-	took := computed()
+	took := computeTime()
 	stopCause := context.Cause(runCtx)
 	stop(nil)
 	<-watchDone
 	if instance != nil {
 		_ = instance.Close(context.Background()) // it only frees memory
 	}
-	lines.end()
+	lines.flush()
 	result := quickjs.Result{Value: bytes.TrimSpace(out.text), Logs: logs.Lines(), Time: took}
 	return result, e.outcome(&result, out, lines, err, stopCause)
 }
 
 // watch stops a program that exceeds its time or whose caller is gone. During a host call it
 // neither counts time nor sends keepalives, which the host would not read.
-func (r *run) watch(caller, runCtx context.Context, stop context.CancelCauseFunc, clock env.Clock, computed func() time.Duration) {
+func (r *callState) watch(caller, runCtx context.Context, stop context.CancelCauseFunc, clock env.Clock, computeTime func() time.Duration) {
 	aliveAt := clock.Monotonic()
 	for env.Sleep(runCtx, clock, pollInterval) == nil {
 		switch now := clock.Monotonic(); {
 		case caller.Err() != nil:
 			stop(errCallerGone)
 		case r.inHostCall.Load():
-		case computed() > r.limits.Time:
+		case computeTime() > r.limits.Time:
 			stop(errTimeLimit)
 		case now-aliveAt >= keepaliveInterval:
 			aliveAt = now
@@ -120,12 +120,12 @@ type output struct {
 	exceeded bool
 }
 
-var errFull = errors.New("the output is too long")
+var errOutputTooLong = errors.New("the output is too long")
 
 // Write implements io.Writer.
 func (o *output) Write(b []byte) (int, error) {
 	if o.exceeded = o.exceeded || len(o.text)+len(b) > o.limit; o.exceeded {
-		return 0, errFull
+		return 0, errOutputTooLong
 	}
 	o.text = append(o.text, b...)
 	return len(b), nil
@@ -143,19 +143,19 @@ func (l *logWriter) Write(b []byte) (int, error) {
 	n := len(b)
 	for len(b) > 0 {
 		line, rest, complete := bytes.Cut(b, []byte("\n"))
-		if remaining := quickjs.LogBytes - len(l.partial); remaining > 0 {
+		if remaining := quickjs.MaxLogBytes - len(l.partial); remaining > 0 {
 			l.partial = append(l.partial, line[:min(len(line), remaining)]...)
 		}
 		if complete {
-			l.end()
+			l.flush()
 		}
 		b = rest
 	}
 	return n, nil
 }
 
-// end flushes the current line.
-func (l *logWriter) end() {
+// flush logs the current line.
+func (l *logWriter) flush() {
 	if len(l.partial) > 0 {
 		l.last = strings.ToValidUTF8(string(l.partial), "\uFFFD")
 		l.to.Add("info", l.last)

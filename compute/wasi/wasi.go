@@ -81,10 +81,10 @@ func (e *Engine) Compile(ctx context.Context, code []byte, host quickjs.Host) (*
 	compiled, err := e.runtime.CompileModule(ctx, code)
 	if err != nil {
 		first, _, _ := strings.Cut(err.Error(), "\n")
-		return nil, invalid("the module is not valid: %s", first)
+		return nil, invalidModuleError("the module is not valid: %s", first)
 	}
 	m := &Module{e, compiled}
-	if err := check(compiled); err != nil {
+	if err := checkProgram(compiled); err != nil {
 		m.Close()
 		return nil, err
 	}
@@ -108,54 +108,55 @@ func (e *Engine) KeepAlive(host quickjs.Host) (stop func()) {
 	return func() { cancel(); <-stopped }
 }
 
-func invalid(format string, arguments ...any) error {
+func invalidModuleError(format string, arguments ...any) error {
 	return &quickjs.Error{Reason: quickjs.Thrown, Message: fmt.Sprintf(format, arguments...)}
 }
 
-// provided lists the modules that a program may import from.
-var provided = map[string]bool{"selvedge": true, wasi_snapshot_preview1.ModuleName: true}
+// importableModules lists the modules that a program may import from.
+var importableModules = map[string]bool{"selvedge": true, wasi_snapshot_preview1.ModuleName: true}
 
-// check refuses libraries, and modules with unknown imports.
-func check(m wazero.CompiledModule) error {
+// checkProgram refuses libraries, and modules with unknown imports.
+func checkProgram(m wazero.CompiledModule) error {
 	for _, f := range m.ImportedFunctions() {
 		from, name, _ := f.Import()
-		if !provided[from] {
-			return invalid("the module imports %.60q from %.60q: functions have %s and selvedge; build it for WASI preview 1, as with GOOS=wasip1 or --target wasm32-wasip1",
+		if !importableModules[from] {
+			return invalidModuleError("the module imports %.60q from %.60q: functions have %s and selvedge; build it for WASI preview 1, as with GOOS=wasip1 or --target wasm32-wasip1",
 				name, from, wasi_snapshot_preview1.ModuleName)
 		}
 	}
 	if start := m.ExportedFunctions()["_start"]; start == nil || len(start.ParamTypes())+len(start.ResultTypes()) > 0 {
-		return invalid("the module exports no function _start: build a program for WASI, not a library")
+		return invalidModuleError("the module exports no function _start: build a program for WASI, not a library")
 	}
 	return nil
 }
 
-// run is the state of one call.
-type run struct {
-	host       quickjs.Host
-	limits     quickjs.Limits
-	asks       int                 // host calls that the program may still make
-	answer     []byte              // of the last host call, until the program fetches it
-	clock      func() (used int64) // processor time of the thread, in nanoseconds
-	hostTime   atomic.Int64        // processor time of host calls, in nanoseconds
-	inHostCall atomic.Bool         // a host call is running
+// callState is the state of one call.
+type callState struct {
+	host          quickjs.Host
+	limits        quickjs.Limits
+	hostCallsLeft int                 // host calls that the program may still make
+	answer        []byte              // the result of the last host call, until the program fetches it
+	clock         func() (used int64) // processor time of the thread, in nanoseconds
+	hostTime      atomic.Int64        // processor time of host calls, in nanoseconds
+	inHostCall    atomic.Bool         // a host call is running
 }
 
-type runKey struct{}
+type callStateKey struct{}
 
+// ask implements the import selvedge.ask: it makes a host call, keeps the result and returns its size.
 func ask(ctx context.Context, m api.Module, s []uint64) {
-	r, _ := ctx.Value(runKey{}).(*run)
+	r, _ := ctx.Value(callStateKey{}).(*callState)
 	method, found := m.Memory().Read(uint32(s[0]), uint32(s[1]))
 	arguments, argumentsFound := m.Memory().Read(uint32(s[2]), uint32(s[3]))
 	fail := func(format string, args ...any) {
 		r.answer = (&quickjs.Failure{Message: fmt.Sprintf(format, args...)}).Answer()
 	}
-	switch r.asks--; {
+	switch r.hostCallsLeft--; {
 	case !found || !argumentsFound:
 		fail("the arguments of selvedge.ask are not in the memory of the module")
 	case binding.Find(string(method)) == nil && !binding.IsProperty(string(method)):
 		fail("functions have no %.60q", method)
-	case r.asks < 0:
+	case r.hostCallsLeft < 0:
 		fail("a call uses the database at most %d times: a query reads or writes many documents at once", r.limits.HostCalls)
 	case len(arguments) > r.limits.Result:
 		fail("the function gives %d bytes at once: at most %d are possible", len(arguments), r.limits.Result)
@@ -169,8 +170,9 @@ func ask(ctx context.Context, m api.Module, s []uint64) {
 	s[0] = uint64(len(r.answer))
 }
 
+// answer implements the import selvedge.answer: it copies the result of the last host call into the program's memory.
 func answer(ctx context.Context, m api.Module, s []uint64) {
-	r, _ := ctx.Value(runKey{}).(*run)
+	r, _ := ctx.Value(callStateKey{}).(*callState)
 	m.Memory().Write(uint32(s[0]), r.answer) // ask has told the module the size, so a failed write is its own fault
 	r.answer = nil
 }

@@ -45,8 +45,8 @@ func TestPrograms(t *testing.T) {
 	}{
 		"echo":          {wasitest.Echo(), `{"n":1}`, `{"n":1}`, ""},
 		"no result":     {wasitest.Program(nil, 0, ""), `{}`, `null`, ""},
-		"asking":        {wasitest.Asking("get", `["seats","12a"]`), `{}`, `{"asked":"get","with":["seats","12a"]}`, ""},
-		"no method":     {wasitest.Asking("source", `[]`), `{}`, "", `functions have no "source"`},
+		"asking":        {wasitest.HostCallProgram("get", `["seats","12a"]`), `{}`, `{"asked":"get","with":["seats","12a"]}`, ""},
+		"no method":     {wasitest.HostCallProgram("source", `[]`), `{}`, "", `functions have no "source"`},
 		"not JSON":      {wasitest.Echo(), `hello`, "", "not one JSON value: \"hello\""},
 		"too long":      {wasitest.Echo(), `"` + strings.Repeat("x", 200) + `"`, "", "more than 100 bytes"},
 		"failing":       {wasitest.Failing("seat 12a\nis taken\n"), `{}`, "", "is taken (exit code 3)"},
@@ -85,7 +85,7 @@ func TestSlowHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer e.Close()
-		m, err := e.Compile(t.Context(), wasitest.Asking("get", `[]`), host{})
+		m, err := e.Compile(t.Context(), wasitest.HostCallProgram("get", `[]`), host{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,9 +23,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// lockAllAfter is how many attempts a transaction may lose before it locks every key, because its reads evidently change
+// lossesBeforeLockAll is how many attempts a transaction may lose before it locks every key, because its reads evidently change
 // between attempts.
-const lockAllAfter = 4
+const lossesBeforeLockAll = 4
 
 // Queue holds the locks of one fabric. The zero value is ready.
 type Queue struct {
@@ -44,8 +44,8 @@ type Lock struct {
 	ended   chan struct{}
 }
 
-// Age assigns the next age to a commit that must wait but takes no lock.
-func (q *Queue) Age() uint64 {
+// NextAge assigns the next age to a commit that must wait but takes no lock.
+func (q *Queue) NextAge() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.age++
@@ -74,12 +74,12 @@ func (l *Lock) Ended() <-chan struct{} { return l.ended }
 // until End. Await returns the context's error if that ends first.
 func (q *Queue) Await(ctx context.Context, l *Lock, read []sequencer.Scanned) error {
 	reads := append(slices.Clone(*l.reads.Load()), read...)
-	if l.losses++; l.losses >= lockAllAfter {
+	if l.losses++; l.losses >= lossesBeforeLockAll {
 		reads = []sequencer.Scanned{{Ranges: []sequencer.Range{{}}}} // the zero Range has every key
 	}
 	l.reads.Store(&reads)
 	for {
-		older := q.older(l)
+		older := q.olderLocks(l)
 		slices.Reverse(older) // if all waited for the oldest lock, each release would wake them all
 		at := slices.IndexFunc(older, func(o *Lock) bool { return overlap(*o.reads.Load(), reads) })
 		if at < 0 {
@@ -94,7 +94,7 @@ func (q *Queue) Await(ctx context.Context, l *Lock, read []sequencer.Scanned) er
 	}
 }
 
-func (q *Queue) older(l *Lock) []*Lock {
+func (q *Queue) olderLocks(l *Lock) []*Lock {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.Clone(q.list[:slices.Index(q.list, l)])

@@ -61,7 +61,7 @@ func TestLocksRunInOrderOfAge(t *testing.T) {
 func TestCommitsWaitForOlderLocks(t *testing.T) {
 	t.Parallel()
 	var q lockqueue.Queue
-	age := q.Age()
+	age := q.NextAge()
 	c := q.Enter()
 	if q.Blocking(writing("a"), 0) != nil {
 		t.Error("a lock blocks before it runs")
@@ -69,7 +69,7 @@ func TestCommitsWaitForOlderLocks(t *testing.T) {
 	if err := q.Await(t.Context(), c, reading("a")); err != nil {
 		t.Fatal(err)
 	}
-	if q.Blocking(writing("a"), 0) != c || q.Blocking(writing("a"), q.Age()) != c {
+	if q.Blocking(writing("a"), 0) != c || q.Blocking(writing("a"), q.NextAge()) != c {
 		t.Error("a younger commit does not wait")
 	}
 	if q.Blocking(writing("a"), age) != nil || q.Blocking(writing("a"), c.Age()) != nil {

@@ -73,9 +73,9 @@ func (c *Compaction) Full() bool { return len(c.changed) >= 4*roundMessages }
 // EachFrom visits the records from a position on, for compaction.
 func (l Log) EachFrom(r kv.Reader, at Position, visit func(*Batch) bool) error {
 	if at.Index == 0 {
-		return l.each(r, l.numbered(at.Number), visit)
+		return l.each(r, l.batchKey(at.Number), visit)
 	}
-	return l.each(r, l.part(at), visit)
+	return l.each(r, l.partKey(at), visit)
 }
 
 // Compact compacts a record. A long record is only split: split is then true, and the caller passes the parts in the next round.
@@ -95,7 +95,7 @@ func (c *Compaction) Compact(b *Batch) (split bool, err error) {
 		}
 		return true, nil
 	}
-	kept, err := c.choose(b, list)
+	kept, err := c.selectSurvivors(b, list)
 	if err != nil {
 		return false, err
 	}
@@ -112,8 +112,8 @@ func (c *Compaction) Compact(b *Batch) (split bool, err error) {
 	return false, nil
 }
 
-// choose returns the messages of a record that stay, and deletes those that they replace.
-func (c *Compaction) choose(b *Batch, list []codec.Message) (kept []int, err error) {
+// selectSurvivors returns the messages of a record that stay, and deletes those that they replace.
+func (c *Compaction) selectSurvivors(b *Batch, list []codec.Message) (kept []int, err error) {
 	latest := map[string]int{}
 	for i := range list {
 		latest[string(list[i].Key)] = i
@@ -139,7 +139,7 @@ func (c *Compaction) choose(b *Batch, list []codec.Message) (kept []int, err err
 				return nil, err
 			}
 		}
-		c.remember(hash, &current)
+		c.setLast(hash, &current)
 		kept = append(kept, i)
 	}
 	return kept, nil
@@ -170,7 +170,8 @@ func (c *Compaction) lastOf(hash []byte) (m lastMessage, found bool, err error) 
 	return m, true, err
 }
 
-func (c *Compaction) remember(hash []byte, m *lastMessage) {
+// setLast stores m as the last message of the key with this hash.
+func (c *Compaction) setLast(hash []byte, m *lastMessage) {
 	data := codec.AppendStamp(layout.Number(layout.Long(nil, m.Number), m.Index), m.stamp)
 	if m.empty {
 		c.KeptEmpty = true
@@ -187,9 +188,9 @@ func (c *Compaction) remove(m *lastMessage) error {
 	if m.empty {
 		c.delete(c.emptyKey(m))
 	}
-	keys := [][]byte{c.Log.part(m.Position)}
+	keys := [][]byte{c.Log.partKey(m.Position)}
 	if m.Index == 0 {
-		keys = append(keys, c.Log.numbered(m.Number)) // a batch of one message was not divided
+		keys = append(keys, c.Log.batchKey(m.Number)) // a batch of one message was not divided
 	}
 	for _, key := range keys {
 		if _, found, err := c.get(key); err != nil {
@@ -274,7 +275,7 @@ func (c *Compaction) put(b *Batch, producer string, index uint32, list []codec.M
 	for i := range list {
 		record = codec.AppendMessage(record, &list[i])
 	}
-	c.set(c.Log.part(Position{b.Number, b.First + index}), record)
+	c.set(c.Log.partKey(Position{b.Number, b.First + index}), record)
 }
 
 // AddWrites adds the round's puts and deletes to a commit.
@@ -283,7 +284,7 @@ func (c *Compaction) AddWrites(to *sequencer.Prepared) error {
 	written := map[uint64]bool{}
 	for key, data := range c.changed {
 		if data != nil && strings.HasPrefix(key, batches) {
-			written[binary.BigEndian.Uint64([]byte(key[numberAt:]))] = true
+			written[binary.BigEndian.Uint64([]byte(key[numberOffset:]))] = true
 		}
 	}
 	for number, stamp := range c.shrunk {
@@ -305,7 +306,7 @@ func (c *Compaction) AddWrites(to *sequencer.Prepared) error {
 
 // hasRecords reports whether a batch still has a record from before this round.
 func (c *Compaction) hasRecords(number uint64) (bool, error) {
-	it, err := c.Reader.Scan(c.Log.numbered(number), c.Log.numbered(number+1))
+	it, err := c.Reader.Scan(c.Log.batchKey(number), c.Log.batchKey(number+1))
 	if err != nil {
 		return false, err
 	}

@@ -30,21 +30,21 @@ type Selection struct {
 
 const (
 	fanout = 16 // the batches of a leaf, and the children of any other span
-	// A leaf is remembered only if it has at least this many messages or bytes. That bounds both the memory and what a count has to read.
-	heavyMessages = 256
-	heavyBytes    = 256 << 10
+	// A leaf's summary is cached only if the leaf has at least this many messages or bytes. That bounds both the memory and what a count has to read.
+	minCachedMessages = 256
+	minCachedBytes    = 256 << 10
 )
 
-// Counter counts messages in logarithmic time. It remembers sums over a tree of batch numbers, each from the first count that needs
-// it, so publishing pays nothing. It belongs to one goroutine at a time.
+// Counter counts messages in logarithmic time. It caches sums in a tree over batch numbers. Each sum is computed by the first
+// count that needs it, so publishing pays nothing. It is not safe for concurrent use.
 type Counter struct {
 	Log       Log
 	Truncated clock.Stamp // earlier batches do not count
 
-	spans    map[span]*summary
-	first    uint64 // spans before this number are forgotten
-	surveyed bool   // the times of the spans were read from the index of stamps
-	keyed    bool   // a count has asked for a key group; before the first such count, group 0 has all messages, and none is decoded
+	spans       map[span]*summary
+	first       uint64 // spans before this number are forgotten
+	timesLoaded bool   // the times of the spans were read from the index of stamps
+	keyed       bool   // a count has asked for a key group; before the first such count, group 0 has all messages, and none is decoded
 }
 
 // span is a range of batch numbers. Its size is a power of fanout, and divides from.
@@ -52,6 +52,7 @@ type span struct{ from, size uint64 }
 
 func (s span) end() uint64 { return s.from + s.size }
 
+// summary holds the time range and the message counts of a span, for each publishing origin.
 type summary struct {
 	origins []originSummary
 	counted bool // origins has the message counts, and not only the times
@@ -81,12 +82,12 @@ func summaryOf(stamp clock.Stamp) originSummary {
 	return originSummary{origin: stamp.Origin, oldest: stamp.Time, newest: stamp.Time}
 }
 
-func (s *Selection) has(o clock.Origin, t clock.Time) bool {
+func (s *Selection) matches(o clock.Origin, t clock.Time) bool {
 	return (s.Origin == 0 || s.Origin == o) && t > s.After.At(o)
 }
 
-// intact reports whether retention and compaction have deleted nothing of a span.
-func (h *Head) intact(s span) bool {
+// isIntact reports whether retention and compaction have deleted nothing of a span.
+func (h *Head) isIntact(s span) bool {
 	return s.from >= h.First && (h.Since == 0 || s.from > h.Compacted.Number)
 }
 
@@ -101,7 +102,7 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 		return nil, err
 	}
 	if !c.keyed && slices.ContainsFunc(selections, func(s Selection) bool { return s.Keyed }) {
-		c.keyed, c.spans, c.surveyed = true, nil, false
+		c.keyed, c.spans, c.timesLoaded = true, nil, false
 	}
 	if c.spans == nil {
 		c.spans = map[span]*summary{}
@@ -110,8 +111,8 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 		c.first = head.First
 		maps.DeleteFunc(c.spans, func(s span, _ *summary) bool { return s.end() <= c.first })
 	}
-	if !c.surveyed && slices.ContainsFunc(selections, func(s Selection) bool { return len(s.After) > 0 }) {
-		if err := c.survey(r, tail.Next); err != nil {
+	if !c.timesLoaded && slices.ContainsFunc(selections, func(s Selection) bool { return len(s.After) > 0 }) {
+		if err := c.loadSpanTimes(r, tail.Next); err != nil {
 			return nil, err
 		}
 	}
@@ -125,8 +126,9 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 	return w.counts, w.err
 }
 
-// survey learns the times of the spans without reading messages, so that the first count skips the spans that Selection.After covers.
-func (c *Counter) survey(r kv.Reader, end uint64) error {
+// loadSpanTimes reads the time ranges of the spans from the index of stamps, so that the first count skips the spans that
+// Selection.After covers without reading their messages.
+func (c *Counter) loadSpanTimes(r kv.Reader, end uint64) error {
 	found := map[span]*summary{}
 	err := c.Log.Stamps(r, func(stamp clock.Stamp, number uint64) bool {
 		o := summaryOf(stamp)
@@ -141,7 +143,7 @@ func (c *Counter) survey(r kv.Reader, end uint64) error {
 	})
 	if err == nil {
 		maps.Copy(found, c.spans)
-		c.spans, c.surveyed = found, true
+		c.spans, c.timesLoaded = found, true
 	}
 	return err
 }
@@ -165,7 +167,7 @@ func (w *countWalk) visit(s span) *summary {
 		return &summary{counted: true}
 	}
 	if known := w.spans[s]; known != nil && whole {
-		known.counted = known.counted && (known.head == w.head || known.head.intact(s) && w.head.intact(s))
+		known.counted = known.counted && (known.head == w.head || known.head.isIntact(s) && w.head.isIntact(s))
 		if w.countFrom(known) {
 			return known
 		}
@@ -193,7 +195,7 @@ func (w *countWalk) countFrom(sum *summary) bool {
 	for i := range sum.origins {
 		o := &sum.origins[i]
 		for k := range w.selections {
-			if s := &w.selections[k]; s.has(o.origin, o.newest) && (!sum.counted || !s.has(o.origin, o.oldest)) {
+			if s := &w.selections[k]; s.matches(o.origin, o.newest) && (!sum.counted || !s.matches(o.origin, o.oldest)) {
 				return false
 			}
 		}
@@ -207,7 +209,7 @@ func (w *countWalk) countFrom(sum *summary) bool {
 func (w *countWalk) count(o *originSummary) {
 	for i := range w.selections {
 		switch s := &w.selections[i]; {
-		case !s.has(o.origin, o.oldest):
+		case !s.matches(o.origin, o.oldest):
 		case s.Keyed:
 			w.counts[i] += o.messages[s.Group]
 		default:
@@ -219,7 +221,7 @@ func (w *countWalk) count(o *originSummary) {
 }
 
 // readLeaf counts the batches of a leaf and adds them to its summary.
-func (w *countWalk) readLeaf(s span, sum *summary) (heavy bool) {
+func (w *countWalk) readLeaf(s span, sum *summary) (worthCaching bool) {
 	from, messages, bytes := max(s.from, w.next), uint32(0), 0
 	w.next = w.end
 	w.err = w.Log.Each(w.reader, from, func(b *Batch) bool {
@@ -235,12 +237,12 @@ func (w *countWalk) readLeaf(s span, sum *summary) (heavy bool) {
 		}
 		return true
 	})
-	return messages >= heavyMessages || bytes >= heavyBytes
+	return messages >= minCachedMessages || bytes >= minCachedBytes
 }
 
 // summarize sums up one record. It decodes a large batch only once.
 func (c *Counter) summarize(b *Batch) originSummary {
-	if known := c.spans[span{b.Number, 1}]; known != nil && !b.part {
+	if known := c.spans[span{b.Number, 1}]; known != nil && !b.divided {
 		return known.origins[0]
 	}
 	o, r, m := summaryOf(b.Stamp), codec.ReadMessages(b.Data), codec.Message{}
@@ -248,11 +250,11 @@ func (c *Counter) summarize(b *Batch) originSummary {
 		o.messages[0] = int64(r.Messages)
 		return o
 	}
-	heavy := r.Messages >= heavyMessages
+	worthCaching := r.Messages >= minCachedMessages
 	for r.Next(&m) {
 		o.messages[KeyGroup(m.Key)]++
 	}
-	if heavy && !b.part {
+	if worthCaching && !b.divided {
 		c.spans[span{b.Number, 1}] = &summary{origins: []originSummary{o}}
 	}
 	return o

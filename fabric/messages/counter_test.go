@@ -55,7 +55,7 @@ func (l *testLog) write(puts []sequencer.Put) {
 func (l *testLog) publish(batches int) {
 	var puts []sequencer.Put
 	for range batches {
-		n, origin := 1+l.rng.IntN(3)+l.rng.IntN(100)/99*heavyMessages, clock.Origin(1+l.rng.IntN(3))
+		n, origin := 1+l.rng.IntN(3)+l.rng.IntN(100)/99*minCachedMessages, clock.Origin(1+l.rng.IntN(3))
 		data := codec.AppendMessagesHead(nil, codec.Producer{}, n)
 		for range n {
 			data = codec.AppendMessage(data, &codec.Message{Key: []byte{byte(l.rng.Int())}})

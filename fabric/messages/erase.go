@@ -28,7 +28,7 @@ func (c *Compaction) Erase(b *Batch, selects func(*codec.Message) bool) (int, er
 	if len(erased) == 0 {
 		return 0, nil
 	}
-	if c.delete(c.Log.keyOf(b)); !b.part {
+	if c.delete(c.Log.keyOf(b)); !b.divided {
 		tombstone := c.Log.PutTombstone(Tombstone{b.Stamp, HashOf(b.Data)})
 		c.set(tombstone.Key, tombstone.Value)
 	}

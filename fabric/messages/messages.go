@@ -33,12 +33,12 @@ import (
 
 // Batch holds the messages that one transaction published to a stream.
 type Batch struct {
-	Number uint64 // increases in order of arrival at this location
-	First  uint32 // index of the first message in Data; a compacted batch has several records, with gaps between them
-	Stamp  clock.Stamp
-	At     int64  // when it arrived, Unix milliseconds
-	Data   []byte // see codec.ReadMessages; valid during the visit only
-	part   bool   // compaction has divided the batch
+	Number  uint64 // increases in order of arrival at this location
+	First   uint32 // index of the first message in Data; a compacted batch has several records, with gaps between them
+	Stamp   clock.Stamp
+	At      int64  // when it arrived, Unix milliseconds
+	Data    []byte // see codec.ReadMessages; valid during the visit only
+	divided bool   // compaction has divided the batch
 }
 
 // End is the index after the last message.
@@ -48,7 +48,7 @@ func (b *Batch) End() uint32 {
 }
 
 // Divided reports whether compaction or an erasure has split the batch, so that more records with the same number may follow.
-func (b *Batch) Divided() bool { return b.part }
+func (b *Batch) Divided() bool { return b.divided }
 
 // Position is the position of a message in a stream at this location.
 type Position struct {
@@ -70,24 +70,24 @@ const (
 
 	lastMessages = 'k'
 
-	stampAt = 8 // where the stamp is in a record
-	dataAt  = stampAt + codec.StampSize
+	stampOffset = 8 // where the stamp is in a record
+	dataOffset  = stampOffset + codec.StampSize
 )
 
 func (l Log) key(letter byte) []byte {
 	return append(l.Keys.MessageSpace(l.Collection), letter)
 }
 
-func (l Log) numbered(n uint64) []byte { return layout.Long(l.key(byNumber), n) }
+func (l Log) batchKey(n uint64) []byte { return layout.Long(l.key(byNumber), n) }
 
-// part is the key of a record that begins at a message, after compaction has divided the batch.
-func (l Log) part(at Position) []byte { return layout.Number(l.numbered(at.Number), at.Index) }
+// partKey is the key of a record that begins at a message, after compaction has divided the batch.
+func (l Log) partKey(at Position) []byte { return layout.Number(l.batchKey(at.Number), at.Index) }
 
 func (l Log) keyOf(b *Batch) []byte {
-	if b.part {
-		return l.part(Position{b.Number, b.First})
+	if b.divided {
+		return l.partKey(Position{b.Number, b.First})
 	}
-	return l.numbered(b.Number)
+	return l.batchKey(b.Number)
 }
 
 // PendingBatch is a batch before it is sequenced. Number then completes its records in place.
@@ -95,13 +95,13 @@ type PendingBatch struct{ batch, stamp sequencer.Put }
 
 // NewBatch makes the records of a batch. A zero stamp stands for the stamp of the commit.
 func (l Log) NewBatch(stamp clock.Stamp, data []byte) PendingBatch {
-	record := append(codec.AppendStamp(make([]byte, stampAt, dataAt+len(data)), stamp), data...)
-	a := PendingBatch{batch: sequencer.Put{Key: l.numbered(0), Value: record}}
+	record := append(codec.AppendStamp(make([]byte, stampOffset, dataOffset+len(data)), stamp), data...)
+	a := PendingBatch{batch: sequencer.Put{Key: l.batchKey(0), Value: record}}
 	a.stamp.Key = l.key(byStamp)
 	at := len(a.stamp.Key)
 	a.stamp.Key, a.stamp.Value = codec.AppendStamp(a.stamp.Key, stamp), make([]byte, 8)
 	if stamp.IsZero() {
-		a.batch.Stamps, a.stamp.KeyStamp = []int{stampAt}, at
+		a.batch.Stamps, a.stamp.KeyStamp = []int{stampOffset}, at
 	}
 	return a
 }
@@ -127,8 +127,8 @@ type Head struct {
 	EmptyHorizon EmptyHorizon
 }
 
-// EmptyHorizon determines when empty messages may be deleted: once all batches before Before are compacted, no message stamped
-// up to Until is left to compact or can arrive. It is zero without empty messages.
+// EmptyHorizon determines when compaction may delete empty messages, which mark their keys as removed: once all batches before
+// Before are compacted, no message stamped up to Until is left to compact or can arrive. It is zero without empty messages.
 type EmptyHorizon struct {
 	Until  clock.Time
 	Before uint64
@@ -174,7 +174,7 @@ func (l Log) Deletes(b *Batch) []sequencer.Put {
 
 // Each visits the batches from a number on, in order of arrival, until visit returns false.
 func (l Log) Each(r kv.Reader, from uint64, visit func(*Batch) bool) error {
-	return l.each(r, l.numbered(from), visit)
+	return l.each(r, l.batchKey(from), visit)
 }
 
 func (l Log) each(r kv.Reader, from []byte, visit func(*Batch) bool) error {
@@ -195,22 +195,22 @@ func (l Log) each(r kv.Reader, from []byte, visit func(*Batch) bool) error {
 	return it.Close()
 }
 
-const numberAt = layout.PrefixLen + 1 + 4 + 1 // in the key of a batch
+const numberOffset = layout.PrefixLen + 1 + 4 + 1 // in the key of a batch
 
 func read(it kv.Iterator) (Batch, error) { return ReadBatch(it.Key(), it.Value()) }
 
 // ReadBatch decodes a stored record.
 func ReadBatch(key, data []byte) (Batch, error) {
-	b := Batch{Number: binary.BigEndian.Uint64(key[numberAt:])}
-	if rest := key[numberAt+8:]; len(rest) == 4 {
-		b.First, b.part = binary.BigEndian.Uint32(rest), true
+	b := Batch{Number: binary.BigEndian.Uint64(key[numberOffset:])}
+	if rest := key[numberOffset+8:]; len(rest) == 4 {
+		b.First, b.divided = binary.BigEndian.Uint32(rest), true
 	}
-	if len(data) < dataAt {
+	if len(data) < dataOffset {
 		return b, fmt.Errorf("batch of messages %x has %d bytes: %w", key, len(data), kv.ErrCorrupt)
 	}
 	var err error
-	b.At, b.Data = int64(binary.BigEndian.Uint64(data)), data[dataAt:]
-	b.Stamp, err = codec.DecodeStamp(data[stampAt:dataAt])
+	b.At, b.Data = int64(binary.BigEndian.Uint64(data)), data[dataOffset:]
+	b.Stamp, err = codec.DecodeStamp(data[stampOffset:dataOffset])
 	return b, err
 }
 
@@ -227,7 +227,7 @@ func (l Log) Tail(r kv.Reader) (t Tail, err error) {
 		return t, err
 	}
 	t.Next = max(h.Next, 1)
-	it, err := r.Scan(l.numbered(0), layout.End(l.key(byNumber)))
+	it, err := r.Scan(l.batchKey(0), layout.End(l.key(byNumber)))
 	if err != nil {
 		return t, err
 	}
@@ -248,7 +248,7 @@ func (l Log) ArrivedAt(r kv.Reader, wallMs int64) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	it, err := r.Scan(l.numbered(0), layout.End(l.key(byNumber)))
+	it, err := r.Scan(l.batchKey(0), layout.End(l.key(byNumber)))
 	if err != nil {
 		return 0, err
 	}
@@ -256,7 +256,7 @@ func (l Log) ArrivedAt(r kv.Reader, wallMs int64) (uint64, error) {
 	low, high := uint64(1), t.Next
 	for low < high {
 		middle := low + (high-low)/2
-		if !it.SeekGE(l.numbered(middle)) {
+		if !it.SeekGE(l.batchKey(middle)) {
 			if it.Err() != nil {
 				return 0, it.Err()
 			}
@@ -316,7 +316,7 @@ func (l Log) NumberOf(r kv.Reader, stamp clock.Stamp) (number uint64, found bool
 // LastAtOrBefore finds the last remaining message at or before a position. The empty record that an erasure leaves counts as its
 // first message, after whose id a reader can still resume.
 func (l Log) LastAtOrBefore(r kv.Reader, at Position) (stamp clock.Stamp, index uint32, found bool, err error) {
-	it, err := r.Scan(l.numbered(0), append(l.part(at), 0))
+	it, err := r.Scan(l.batchKey(0), append(l.partKey(at), 0))
 	if err != nil {
 		return stamp, 0, false, err
 	}

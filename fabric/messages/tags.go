@@ -18,7 +18,8 @@ func SliceTags(producer string, index, count int) string {
 	return TagFormat + tags[index*TagBytes:min(len(tags), (index+count)*TagBytes)]
 }
 
-// AppendTags joins two batches. name is the producer's name of the first, which has count messages, and producer that of the second.
+// AppendTags joins the tags of two batches. name is the producer name of the first batch, which has count messages, and
+// producer is that of the second.
 func AppendTags(name []byte, count int, producer string) []byte {
 	tags, ok := strings.CutPrefix(producer, TagFormat)
 	if !ok {

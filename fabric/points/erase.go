@@ -11,6 +11,7 @@ import (
 // Selector is called with each string among the key values of a series. The series is selected if any call returns true.
 type Selector func(text string) bool
 
+// has reports whether the series with this encoded name is selected. A nil Selector selects none.
 func (s Selector) has(name []byte) bool {
 	for s != nil && len(name) > 0 {
 		v, rest, err := value.DecodeStableKey(name)
@@ -44,7 +45,7 @@ func (e Eraser) Visit(key, data []byte) error {
 	case counted:
 		return nil
 	case arrivals:
-		return e.arrival(key, data)
+		return e.eraseFromArrival(key, data)
 	case settling, rollups:
 		before += 8
 	case reached:
@@ -67,7 +68,8 @@ func (e Eraser) Visit(key, data []byte) error {
 	return nil
 }
 
-func (e Eraser) arrival(key, data []byte) error {
+// eraseFromArrival removes the selected series from a batch of points that is not compacted yet.
+func (e Eraser) eraseFromArrival(key, data []byte) error {
 	r := codec.ReadPoints(data)
 	var kept []codec.PointPart
 	parts := r.Parts

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	contendedFor   = time.Second // after a local commit, more are expected for this long
-	saturatedAt    = 32          // pending commits at which they mostly wait for each other, so that yielding gains nothing
-	minGroupBytes  = 32 << 10    // a smaller group of remote entries is not worth its sync
-	contendedBytes = 128 << 10   // of a group that a local commit may soon have to wait for
-	catchUpFactor  = 2           // a backlog shrinks while the other locations write less than this multiple of the local rate
-	waitPerRun     = 4           // a group may run for its waiting time divided by this
+	contentionWindow       = time.Second // after a local commit, more are expected for this long
+	saturationThreshold    = 32          // pending commits at which they mostly wait for each other, so that yielding gains nothing
+	minGroupBytes          = 32 << 10    // a smaller group of remote entries is not worth its sync
+	maxContendedGroupBytes = 128 << 10   // a group ends at this size if a local commit may soon have to wait for it
+	catchUpFactor          = 2           // a backlog shrinks while the other locations write less than this multiple of the local rate
+	waitToRunRatio         = 4           // a group may run for its waiting time divided by this
 )
 
 // Arbiter tracks the local commits of one fabric, so that background work can yield to them. It is safe for concurrent use.
@@ -36,7 +36,7 @@ func (a *Arbiter) Queued() { a.queued.Add(1) }
 func (a *Arbiter) Sequenced(now time.Duration, bytes int, interactive bool) {
 	a.localBytes.Add(int64(bytes))
 	if interactive {
-		a.contendedUntil.Store(int64(now + contendedFor))
+		a.contendedUntil.Store(int64(now + contentionWindow))
 	}
 }
 
@@ -59,7 +59,7 @@ func (a *Arbiter) Yield(now time.Duration) {
 	a.progress.L.Lock()
 	defer a.progress.L.Unlock()
 	target := a.queued.Load()
-	if target-a.answered.Load() >= saturatedAt {
+	if target-a.answered.Load() >= saturationThreshold {
 		return
 	}
 	for a.answered.Load() < target {
@@ -74,7 +74,7 @@ type Quantum struct {
 	minUntil time.Duration
 }
 
-// Quantum begins a group of remote entries that has waited for the sequencer, in a fabric with a number of other members.
+// Quantum begins a group of remote entries. waited is how long it has waited for the sequencer, and peers is the number of other members.
 //
 // The group may run for a fraction of its wait, which keeps a slow disk from starving it. The shorter of the last two waits counts,
 // so that a single slow sync does not lead to a long group. The group may also have catchUpFactor times the bytes of the recent local
@@ -82,7 +82,7 @@ type Quantum struct {
 func (a *Arbiter) Quantum(now, waited time.Duration, peers int) Quantum {
 	previous := time.Duration(a.lastWait.Swap(int64(waited)))
 	owed := a.localBytes.Swap(0) * catchUpFactor * int64(peers)
-	return Quantum{arbiter: a, minBytes: max(minGroupBytes, owed), minUntil: now + min(waited, previous)/waitPerRun}
+	return Quantum{arbiter: a, minBytes: max(minGroupBytes, owed), minUntil: now + min(waited, previous)/waitToRunRatio}
 }
 
 // Expired reports whether the group should end at its current size.
@@ -91,5 +91,5 @@ func (q Quantum) Expired(now time.Duration, bytes int) bool {
 		return false
 	}
 	a := q.arbiter
-	return a.answered.Load() < a.queued.Load() || bytes >= contendedBytes && a.Contended(now)
+	return a.answered.Load() < a.queued.Load() || bytes >= maxContendedGroupBytes && a.Contended(now)
 }

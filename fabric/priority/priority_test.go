@@ -19,7 +19,7 @@ func TestYieldWaitsOnlyForEarlierCommits(t *testing.T) {
 		a.Queued()
 		a.Answered(1)
 		<-done
-		for range saturatedAt {
+		for range saturationThreshold {
 			a.Queued()
 		}
 		a.Yield(0)
@@ -40,12 +40,12 @@ func TestQuantum(t *testing.T) {
 		{name: "no local commits", bytes: 1 << 20},
 		{name: "a commit waits", pending: true, bytes: minGroupBytes, expired: true},
 		{name: "minimum size", pending: true, bytes: minGroupBytes - 1},
-		{name: "commits were recent", interactive: true, bytes: contendedBytes, expired: true},
-		{name: "commits have ended", interactive: true, bytes: contendedBytes, elapsed: contendedFor},
+		{name: "commits were recent", interactive: true, bytes: maxContendedGroupBytes, expired: true},
+		{name: "commits have ended", interactive: true, bytes: maxContendedGroupBytes, elapsed: contentionWindow},
 		{name: "heavy local writes", pending: true, localBytes: 100_000, bytes: peers * 100_000},
-		{name: "slow disk", pending: true, bytes: contendedBytes, waits: [2]time.Duration{20 * ms, 20 * ms}, elapsed: 4 * ms},
-		{name: "slow disk, share used", pending: true, bytes: contendedBytes, waits: [2]time.Duration{20 * ms, 20 * ms}, elapsed: 5 * ms, expired: true},
-		{name: "one stall", pending: true, bytes: contendedBytes, waits: [2]time.Duration{ms, 50 * ms}, elapsed: ms, expired: true},
+		{name: "slow disk", pending: true, bytes: maxContendedGroupBytes, waits: [2]time.Duration{20 * ms, 20 * ms}, elapsed: 4 * ms},
+		{name: "slow disk, share used", pending: true, bytes: maxContendedGroupBytes, waits: [2]time.Duration{20 * ms, 20 * ms}, elapsed: 5 * ms, expired: true},
+		{name: "one stall", pending: true, bytes: maxContendedGroupBytes, waits: [2]time.Duration{ms, 50 * ms}, elapsed: ms, expired: true},
 	} {
 		a := NewArbiter()
 		a.Quantum(0, c.waits[0], peers)

@@ -20,20 +20,21 @@ import (
 
 // ToRegion returns the change that copies the parent's newer settings to a region, or nil if there are none.
 func ToRegion(parent, region *schema.Schema, name string) fabric.SchemaChange {
-	return changeOf(parent, region, func(d *schema.Definition) bool { return !d.Dropped && d.Placement.Includes(name) })
+	return copyChange(parent, region, func(d *schema.Definition) bool { return !d.Dropped && d.Placement.Includes(name) })
 }
 
 // ToParent returns the change that copies a region's newer settings to the parent, or nil if there are none.
 func ToParent(parent, region *schema.Schema) fabric.SchemaChange {
-	return changeOf(region, parent, func(*schema.Definition) bool { return true })
+	return copyChange(region, parent, func(*schema.Definition) bool { return true })
 }
 
-// changeOf updates the definitions that the target has, and creates those that it wants.
-func changeOf(source, target *schema.Schema, wants func(*schema.Definition) bool) fabric.SchemaChange {
+// copyChange returns the change that updates the target's definitions from the source, and creates the missing ones that
+// shouldCreate accepts. It returns nil if there is nothing to copy.
+func copyChange(source, target *schema.Schema, shouldCreate func(*schema.Definition) bool) fabric.SchemaChange {
 	var newer []*schema.Definition
 	for key, d := range source.Definitions() {
 		current := target.Definition(key)
-		if current == nil && !wants(d) {
+		if current == nil && !shouldCreate(d) {
 			continue
 		}
 		if _, needed := d.Patch(current); needed {
@@ -49,8 +50,8 @@ func changeOf(source, target *schema.Schema, wants func(*schema.Definition) bool
 const (
 	// retryInterval is also how often Run looks for a parent that was opened again.
 	retryInterval = time.Second
-	// followerWait is how long Sync waits for the machine that runs the region.
-	followerWait = 2 * time.Second
+	// followerSyncTimeout is how long Sync waits for the machine that runs the region.
+	followerSyncTimeout = 2 * time.Second
 )
 
 // schemas is a state of both scopes.
@@ -58,9 +59,9 @@ type schemas struct{ parent, region *schema.Schema }
 
 // Copier keeps the definitions of one region and its parent equal at this location. It is safe for concurrent use.
 type Copier struct {
-	region  *fabric.Fabric
-	clock   env.Clock
-	current atomic.Pointer[schemas] // the last state in which the region lacked nothing
+	region     *fabric.Fabric
+	clock      env.Clock
+	lastSynced atomic.Pointer[schemas] // the last state in which the region lacked nothing
 }
 
 // New returns the copier of a regional fabric, which may be a read-only replica.
@@ -81,12 +82,12 @@ func (c *Copier) state() (*fabric.Fabric, schemas) {
 // waits a short time for the machine that runs the region to copy them. It does nothing while either fabric is still being copied to this location.
 func (c *Copier) Sync(ctx context.Context) error {
 	parent, now := c.state()
-	if last := c.current.Load(); parent == nil || last != nil && *last == now {
+	if last := c.lastSynced.Load(); parent == nil || last != nil && *last == now {
 		return nil
 	}
 	change := ToRegion(now.parent, now.region, c.region.Scope.Region)
 	if change == nil {
-		c.current.Store(&schemas{now.parent, now.region})
+		c.lastSynced.Store(&schemas{now.parent, now.region})
 		return nil
 	}
 	err := c.region.SchemaUpdate(ctx, change)
@@ -99,7 +100,7 @@ func (c *Copier) Sync(ctx context.Context) error {
 func (c *Copier) awaitCopy(ctx context.Context, parent *schema.Schema) bool {
 	changed := make(chan struct{}, 1)
 	defer c.region.Observers().Watch(schema.Replicated, changed)()
-	until := c.clock.Monotonic() + followerWait
+	until := c.clock.Monotonic() + followerSyncTimeout
 	for ToRegion(parent, c.region.Schema(), c.region.Scope.Region) != nil {
 		left := until - c.clock.Monotonic()
 		if left <= 0 || ctx.Err() != nil {

@@ -16,7 +16,7 @@ func HasUnplaced(parent *fabric.Fabric) bool {
 	defer func() { _ = v.Close() }()
 	for key := range s.Definitions() {
 		if c, live := s.Described(schema.Replicated, key); live {
-			if n, _ := v.Estimate(c); n > 0 { // a failure of the store is reported by itself
+			if n, _ := v.Estimate(c); n > 0 { // a failure of the store is reported elsewhere
 				return true
 			}
 		}

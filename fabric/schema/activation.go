@@ -70,7 +70,7 @@ func (a *Activation) Text() string {
 	for _, name := range slices.Sorted(maps.Keys(a.Broken)) {
 		b := a.Broken[name]
 		broken = append(broken, value.Member{Name: name, Value: value.Object(value.Member{Name: "number", Value: value.Uint(b.Number)},
-			value.Member{Name: "count", Value: value.Int(b.Count)}, value.Member{Name: "keys", Value: listOf(b.Keys)})})
+			value.Member{Name: "count", Value: value.Int(b.Count)}, value.Member{Name: "keys", Value: stringArray(b.Keys)})})
 	}
 	all := []value.Member{{Name: "active", Value: p.numbersValue()}, {Name: "broken", Value: value.Object(broken...)}}
 	if len(a.Since) > 0 {

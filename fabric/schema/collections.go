@@ -45,14 +45,14 @@ type reference struct {
 // treeDegree keeps nodes small: a change copies one node at each level.
 const treeDegree = 16
 
-func (s *Schema) named(name string) (nameEntry, bool) {
+func (s *Schema) lookupName(name string) (nameEntry, bool) {
 	_, n, ok := s.byName.Get(name)
 	return n, ok
 }
 
 // Collection finds a live (not dropped) collection by name.
 func (s *Schema) Collection(name string) (*Collection, bool) {
-	if n, _ := s.named(name); len(n.live) > 0 {
+	if n, _ := s.lookupName(name); len(n.live) > 0 {
 		return n.live[0], true
 	}
 	return nil, false
@@ -60,13 +60,13 @@ func (s *Schema) Collection(name string) (*Collection, bool) {
 
 // Shared finds a live replicated collection by name, even if a local one of that name hides it here.
 func (s *Schema) Shared(name string) (*Collection, bool) {
-	c := s.parent(name, false)
+	c := s.findByLocality(name, false)
 	return c, c != nil
 }
 
 // Identified finds a live collection by its identity.
 func (s *Schema) Identified(id Identity) (*Collection, bool) {
-	n, _ := s.named(id.Name)
+	n, _ := s.lookupName(id.Name)
 	for _, list := range [...][]*Collection{n.live, n.moved} {
 		for _, c := range list {
 			if c.Identity() == id {
@@ -104,11 +104,11 @@ func (s *Schema) Names() []string {
 }
 
 // All lists the live collections of users, every generation of them, in order of number.
-func (s *Schema) All() []*Collection { return list(s.byNumber) }
+func (s *Schema) All() []*Collection { return userCollections(s.byNumber) }
 
 // WithUpkeep lists, in order of number, the collections that may need background work: those whose documents
 // expire, time series, and those with declared promises (constraints), pending escrow or indexes that are being filled.
-func (s *Schema) WithUpkeep() []*Collection { return list(s.upkeep) }
+func (s *Schema) WithUpkeep() []*Collection { return userCollections(s.upkeep) }
 
 // Streams lists up to limit streams in order of number, starting at from.
 func (s *Schema) Streams(from uint32, limit int) []*Collection {
@@ -122,7 +122,7 @@ func (s *Schema) Streams(from uint32, limit int) []*Collection {
 	return out
 }
 
-func list(t *btreemap.BTreeMap[uint32, *Collection]) []*Collection {
+func userCollections(t *btreemap.BTreeMap[uint32, *Collection]) []*Collection {
 	all := make([]*Collection, 0, t.Len())
 	for _, c := range t.Ascend(btreemap.GE[uint32](FirstNumber), btreemap.Max[uint32]()) {
 		all = append(all, c)
@@ -146,7 +146,7 @@ func (s *Schema) Referring(to string) (out []*Collection) {
 
 // Newest is the highest generation that the name has had, 0 for none.
 func (s *Schema) Newest(name string) uint32 {
-	n, _ := s.named(name)
+	n, _ := s.lookupName(name)
 	return n.newest
 }
 
@@ -194,12 +194,12 @@ func (b *Builder) Add(c *Collection) {
 		b.schema.placed++
 	}
 	if c.MovedFrom != "" {
-		from, _ := b.schema.named(c.MovedFrom)
+		from, _ := b.schema.lookupName(c.MovedFrom)
 		from.moved = append(slices.Clone(from.moved), c)
 		b.schema.byName.ReplaceOrInsert(c.MovedFrom, from)
 		b.relink = append(b.relink, c.Name)
 	}
-	n, _ := b.schema.named(c.Name)
+	n, _ := b.schema.lookupName(c.Name)
 	at := slices.IndexFunc(n.live, func(other *Collection) bool {
 		if placed := c.Placement != nil; !c.Local && !other.Local && placed != (other.Placement != nil) {
 			return placed
@@ -238,12 +238,12 @@ func (b *Builder) Remove(id Identity) {
 	}
 	removed := func(other *Collection) bool { return other == c }
 	if c.MovedFrom != "" {
-		from, _ := b.schema.named(c.MovedFrom)
+		from, _ := b.schema.lookupName(c.MovedFrom)
 		from.moved = slices.DeleteFunc(slices.Clone(from.moved), removed)
 		b.schema.byName.ReplaceOrInsert(c.MovedFrom, from)
 		b.relink = append(b.relink, c.Name)
 	}
-	n, _ := b.schema.named(c.Name)
+	n, _ := b.schema.lookupName(c.Name)
 	n.live = slices.DeleteFunc(slices.Clone(n.live), removed)
 	b.schema.byName.ReplaceOrInsert(c.Name, n)
 	b.schema.byNumber.Delete(c.Number)
@@ -257,7 +257,7 @@ func (b *Builder) Remove(id Identity) {
 
 // Seen records that a generation exists or existed.
 func (b *Builder) Seen(name string, generation uint32) {
-	n, known := b.schema.named(name)
+	n, known := b.schema.lookupName(name)
 	if !known || generation > n.newest {
 		n.newest = max(n.newest, generation)
 		b.schema.byName.ReplaceOrInsert(name, n)
@@ -267,7 +267,7 @@ func (b *Builder) Seen(name string, generation uint32) {
 // Schema returns the finished schema. It also returns, in order of number, the collections that are in no earlier schema. They may be
 // changed until the schema is published to other goroutines.
 func (b *Builder) Schema() (*Schema, []*Collection) {
-	b.schema.link(b.linked())
+	b.schema.link(b.collectForRelink())
 	changed := make([]*Collection, 0, len(b.own))
 	for c := range b.own {
 		changed = append(changed, c)
@@ -284,9 +284,9 @@ func (b *Builder) Schema() (*Schema, []*Collection) {
 
 func byNumber(a, b *Collection) int { return cmp.Compare(a.Number, b.Number) }
 
-// linked lists, in order of number, the collections that references connect with the added or removed ones. It replaces them
+// collectForRelink lists, in order of number, the collections that references connect with the added or removed ones. It replaces them
 // with copies without foreign keys, because a foreign key points to both of its ends.
-func (b *Builder) linked() (out []*Collection) {
+func (b *Builder) collectForRelink() (out []*Collection) {
 	seen := map[string]bool{}
 	for len(b.relink) > 0 {
 		name := b.relink[len(b.relink)-1]
@@ -295,7 +295,7 @@ func (b *Builder) linked() (out []*Collection) {
 			continue
 		}
 		seen[name] = true
-		n, _ := b.schema.named(name)
+		n, _ := b.schema.lookupName(name)
 		for _, c := range n.live {
 			for _, r := range c.Promises.Reference {
 				b.relink = append(b.relink, r.Collection)

@@ -218,7 +218,7 @@ func (d *Definition) Stamp(write value.Value, stamp clock.Stamp) value.Value {
 }
 
 // Apply returns the definition after a patch, and the patch with a null for each setting that it supersedes.
-func (d *Definition) Apply(patch value.Value) (next *Definition, pruning value.Value) {
+func (d *Definition) Apply(patch value.Value) (next *Definition, prunedPatch value.Value) {
 	next = ReadDefinition(value.MergePatch(value.Object(d.doc.Members()...), patch, false, true))
 	for _, m := range members(d.doc, SettingsMember) {
 		if version, name, _ := strings.Cut(m.Name, " "); version < next.settings[name].version {

@@ -28,7 +28,7 @@ type ForeignKey struct {
 
 // Between makes the foreign key of a declaration, without an index.
 func (r Reference) Between(from, to *Collection) (*ForeignKey, error) {
-	path, err := fieldOf(r.Field)
+	path, err := parseFieldPath(r.Field)
 	return &ForeignKey{Field: r.Field, From: from, To: to, HideChild: r.HideChild, Since: r.Since, path: path}, err
 }
 
@@ -56,8 +56,8 @@ func (f *ForeignKey) Value(doc value.Value) value.Value {
 	return v
 }
 
-// Forms returns the two ways to refer to a document: by its key and by its id.
-func (f *ForeignKey) Forms(key string) [2]value.Value {
+// ReferenceValues returns the two ways to refer to a document: by its key and by its id.
+func (f *ForeignKey) ReferenceValues(key string) [2]value.Value {
 	return [2]value.Value{value.String(key), value.String(f.To.Name + "/" + key)}
 }
 
@@ -79,8 +79,8 @@ func ReferenceIndex(field string) string {
 
 // Clashes reports whether two references are on different fields whose indexes get the same name, such as a.b and a_b.
 func (r Reference) Clashes(other Reference) bool {
-	path, _ := fieldOf(r.Field) // parseReferences has validated both fields
-	otherPath, _ := fieldOf(other.Field)
+	path, _ := parseFieldPath(r.Field) // parseReferences has validated both fields
+	otherPath, _ := parseFieldPath(other.Field)
 	return ReferenceIndex(r.Field) == ReferenceIndex(other.Field) && !path.Equal(otherPath)
 }
 
@@ -100,7 +100,7 @@ func (s *Schema) link(collections []*Collection) {
 	var all []*ForeignKey
 	for _, c := range collections {
 		for _, r := range c.Promises.Reference {
-			to := s.parent(r.Collection, c.Local)
+			to := s.findByLocality(r.Collection, c.Local)
 			if to == nil || !c.HoldsDocuments() || !to.HoldsDocuments() {
 				continue
 			}
@@ -132,9 +132,9 @@ func (s *Schema) link(collections []*Collection) {
 
 func retainsParent(f *ForeignKey) bool { return !f.HideChild }
 
-// parent finds the newest live collection with a name, among either the local or the replicated ones.
-func (s *Schema) parent(name string, local bool) *Collection {
-	n, _ := s.named(name)
+// findByLocality finds the newest live collection with a name, among either the local or the replicated ones.
+func (s *Schema) findByLocality(name string, local bool) *Collection {
+	n, _ := s.lookupName(name)
 	if i := slices.IndexFunc(n.live, func(c *Collection) bool { return c.Local == local && c.Generation > 0 }); i >= 0 {
 		return n.live[i]
 	}

@@ -7,13 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An increasing field merges as a maximum. A field "level" is a maximum itself. A field "highest.amount" makes the whole
-// object highest a maximum, compared by its member amount, so that the winner of an auction stays with its bid. That does not
-// apply if highest.amount is itself declared as a maximum.
+// An increasing field merges by keeping the maximum. For a top-level field such as "level", that is the largest value. For a
+// nested field such as "highest.amount", the whole object highest with the largest amount wins, so that the winner of an
+// auction stays with its bid. That does not apply if highest.amount is itself declared as a maximum.
 
 // IncreasingAt returns the path that merges as a maximum for an increasing field, and the member by which its values are compared.
 func IncreasingAt(declared crdt.Declarations, field string) (path value.Path, orderBy string, err error) {
-	if path, err = fieldOf(field); err != nil {
+	if path, err = parseFieldPath(field); err != nil {
 		return nil, "", err
 	}
 	if len(path) == 1 || declared.At(path).Type != crdt.Register {
@@ -23,8 +23,7 @@ func IncreasingAt(declared crdt.Declarations, field string) (path value.Path, or
 	return path[:last], path[last], nil
 }
 
-// WithIncreasing adds an increasing field to what a collection declares about merging. It fails when the field is declared to merge
-// otherwise.
+// WithIncreasing adds an increasing field to the merge rules of a collection. It fails if the field already has a different rule.
 func WithIncreasing(declared crdt.Declarations, field string) (crdt.Declarations, error) {
 	path, orderBy, err := IncreasingAt(declared, field)
 	if err != nil {

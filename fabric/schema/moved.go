@@ -30,10 +30,11 @@ func (s *Schema) NameOf(stored string, generation uint32) string {
 	return stored
 }
 
-// NextGeneration is the generation of a new collection. It is 0 for one that takes the name of a moved collection: a location
-// that does not know ExtraMovedTo resolves a name to its highest generation, and its users must still find the moved collection.
+// NextGeneration returns the generation of a new collection, which distinguishes it from earlier ones of that name. It is 0 for
+// one that takes the name of a moved collection: a location that does not know ExtraMovedTo resolves a name to its highest
+// generation, and its users must still find the moved collection.
 func (s *Schema) NextGeneration(name string, local bool) uint32 {
-	n, _ := s.named(name)
+	n, _ := s.lookupName(name)
 	if !local && slices.ContainsFunc(n.moved, func(c *Collection) bool { return !c.Local }) {
 		return 0
 	}

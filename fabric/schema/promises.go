@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ExtraPromises is the name of Promises in CollectionSpec.Extra, as JSON. It is one register, so that a merge never mixes
-// two declarations.
+// ExtraPromises is the key in CollectionSpec.Extra under which Promises are stored as JSON. It is one last-writer-wins
+// register, so that a merge never mixes two declarations.
 const ExtraPromises = "promises"
 
 // Promises are the constraints that a collection declares in addition to its merge rules. The zero value declares nothing.
@@ -24,12 +24,11 @@ type Promises struct {
 	Home       string      // of strong documents: HomeDocument, HomeCollection, or the field that names a location; "" when they are not strong
 	Unique     [][]string  // the fields of each unique key
 	Check      []string    // predicates over one document
-	Reference  []Reference // by field
+	Reference  []Reference // sorted by field
 	Increasing []string    // fields that only grow until a write seals (freezes) them
 	// Numbers maps the name of each promise to the number of its declaration.
 	Numbers map[string]uint64
-	// Named lists the fields of each check, so that all locations merge them alike even if they parse its text
-	// differently.
+	// Named maps the text of each check to the fields that it uses, so that all locations merge them alike even if they parse the text differently.
 	Named map[string][]string
 }
 
@@ -52,8 +51,8 @@ type Reference struct {
 // Strong reports whether each document is written only at its home.
 func (p *Promises) Strong() bool { return p.Home != "" }
 
-// Synced reports whether writes must be on disk before they are acknowledged.
-func (p *Promises) Synced() bool { return p.Strong() || len(p.Unique) > 0 }
+// RequiresSync reports whether writes must be on disk before they are acknowledged.
+func (p *Promises) RequiresSync() bool { return p.Strong() || len(p.Unique) > 0 }
 
 // Empty reports whether nothing is declared.
 func (p *Promises) Empty() bool {
@@ -73,7 +72,7 @@ func ParseStrong(v value.Value) (home string, err error) {
 		return "", fmt.Errorf(`strong is %.100s: want true, or {"home": "document"}, {"home": "collection"} or {"home": FIELD}, where the field names a location`, v)
 	}
 	if at.Str() != HomeDocument && at.Str() != HomeCollection {
-		if _, err := fieldOf(at.Str()); err != nil {
+		if _, err := parseFieldPath(at.Str()); err != nil {
 			return "", fmt.Errorf("strong.home: %w", err)
 		}
 	}
@@ -92,10 +91,10 @@ func ParseInvariants(v value.Value) (Promises, error) {
 		case "unique":
 			p.Unique, err = parseUnique(m.Value)
 		case "check":
-			p.Check, err = texts(m.Value)
+			p.Check, err = parseStrings(m.Value)
 		case "increasing":
-			if p.Increasing, err = texts(m.Value); err == nil {
-				err = eachField(p.Increasing)
+			if p.Increasing, err = parseStrings(m.Value); err == nil {
+				err = checkFieldNames(p.Increasing)
 			}
 		case "reference":
 			p.Reference, err = parseReferences(m.Value)
@@ -119,9 +118,9 @@ func parseUnique(v value.Value) ([][]string, error) {
 	}
 	var out [][]string
 	for _, item := range items {
-		fields, err := texts(item)
+		fields, err := parseStrings(item)
 		if err == nil {
-			err = eachField(fields)
+			err = checkFieldNames(fields)
 		}
 		if err != nil {
 			return nil, err
@@ -140,7 +139,7 @@ func parseReferences(v value.Value) ([]Reference, error) {
 	}
 	var out []Reference
 	for _, m := range v.Members() {
-		if _, err := fieldOf(m.Name); err != nil {
+		if _, err := parseFieldPath(m.Name); err != nil {
 			return nil, err
 		}
 		r := Reference{Field: m.Name, Collection: m.Value.Str()}
@@ -161,7 +160,7 @@ func parseReferences(v value.Value) ([]Reference, error) {
 	return out, nil
 }
 
-func texts(v value.Value) ([]string, error) {
+func parseStrings(v value.Value) ([]string, error) {
 	if v.Kind() != value.KindArray {
 		return nil, fmt.Errorf("%s is %s, want a list of texts", v, v.Kind())
 	}
@@ -175,17 +174,17 @@ func texts(v value.Value) ([]string, error) {
 	return out, nil
 }
 
-func eachField(names []string) error {
+func checkFieldNames(names []string) error {
 	for _, name := range names {
-		if _, err := fieldOf(name); err != nil {
+		if _, err := parseFieldPath(name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fieldOf reads the path of a field that a promise names.
-func fieldOf(name string) (value.Path, error) {
+// parseFieldPath reads the path of a field that a promise names.
+func parseFieldPath(name string) (value.Path, error) {
 	path, err := value.ParsePath(name)
 	switch {
 	case err != nil:
@@ -207,12 +206,12 @@ func (p *Promises) Invariants() value.Value {
 	if len(p.Unique) > 0 {
 		keys := make([]value.Value, len(p.Unique))
 		for i, fields := range p.Unique {
-			keys[i] = listOf(fields)
+			keys[i] = stringArray(fields)
 		}
 		add("unique", value.Array(keys...))
 	}
 	if len(p.Check) > 0 {
-		add("check", listOf(p.Check))
+		add("check", stringArray(p.Check))
 	}
 	if len(p.Reference) > 0 {
 		var fields []value.Member
@@ -226,12 +225,12 @@ func (p *Promises) Invariants() value.Value {
 		add("reference", value.Object(fields...))
 	}
 	if len(p.Increasing) > 0 {
-		add("increasing", listOf(p.Increasing))
+		add("increasing", stringArray(p.Increasing))
 	}
 	return value.Object(out...)
 }
 
-func listOf(texts []string) value.Value {
+func stringArray(texts []string) value.Value {
 	out := make([]value.Value, len(texts))
 	for i, text := range texts {
 		out[i] = value.String(text)
@@ -245,7 +244,7 @@ func (p *Promises) Text() string {
 		return ""
 	}
 	members := []value.Member{{Name: "owner", Value: value.Uint(uint64(p.Owner))}, {Name: "home", Value: value.String(p.Home)},
-		{Name: "invariants", Value: p.Invariants()}, {Name: "numbers", Value: p.numbersValue()}, {Name: "named", Value: p.namedValue()}}
+		{Name: "invariants", Value: p.Invariants()}, {Name: "numbers", Value: p.numbersValue()}, {Name: "named", Value: p.checkFieldsValue()}}
 	var since []value.Member
 	for _, r := range p.Reference {
 		if r.Since != 0 {
@@ -281,7 +280,7 @@ func readPromises(text string) Promises {
 		at, _ := integer(since, p.Reference[i].Field)
 		p.Reference[i].Since = clock.Time(at)
 	}
-	p.Named = readNamed(v)
+	p.Named = readCheckFields(v)
 	return p
 }
 

@@ -13,13 +13,13 @@ import (
 // the escrow holders, and the following, which override parts of the declared constraints (Promises) in a region.
 const (
 	scopedPrefix = "region:"
-	// scopedOwner has Promises.Owner. It is the region's anchor (the member that decides on membership),
-	// so that locations that copy the Definition into the region concurrently choose the same owner.
+	// scopedOwner stores Promises.Owner. It is the region's anchor (the member that decides on membership), so that locations that
+	// copy the Definition into the region concurrently choose the same owner.
 	scopedOwner = scopedPrefix + "owner"
-	// scopedSince, followed by a field, has Reference.Since.
+	// scopedSince, followed by a field, stores Reference.Since.
 	scopedSince = scopedPrefix + "since:"
-	// scopedWithdrawn, followed by the name of a promise, has the version that last withdrew it. A concurrent declaration can bring
-	// the promise back with its old number, and it must then be activated again.
+	// scopedWithdrawn, followed by the name of a promise, stores the version that last withdrew it. A concurrent declaration can
+	// bring the promise back with its old number, and it must then be activated again.
 	scopedWithdrawn = scopedPrefix + "withdrawn:"
 )
 
@@ -38,19 +38,19 @@ func (d *Definition) Promises() Promises {
 	return readPromises(d.settings[promisesSetting].value().Str())
 }
 
-func (d *Definition) scoped(option string) string {
+func (d *Definition) scopedOption(option string) string {
 	v, _ := d.doc.At(value.Path{"extra", option})
 	return v.Str()
 }
 
 func (d *Definition) scopedNumber(option string) uint64 {
-	n, _ := strconv.ParseUint(d.scoped(option), 10, 64) // 0 if it is absent
+	n, _ := strconv.ParseUint(d.scopedOption(option), 10, 64) // 0 if it is absent
 	return n
 }
 
 // withScoped adds the options of this scope to an ordinary schema document.
 func (d *Definition) withScoped(doc value.Value) value.Value {
-	if d.scoped(scopedOwner) == "" {
+	if d.scopedOption(scopedOwner) == "" {
 		return doc
 	}
 	for _, m := range members(d.doc, "extra") {
@@ -64,7 +64,7 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 		p.Reference[i].Since = clock.Time(d.scopedNumber(scopedSince + r.Field))
 	}
 	for name, number := range p.Numbers {
-		if version := d.scoped(scopedWithdrawn + name); version != "" {
+		if version := d.scopedOption(scopedWithdrawn + name); version != "" {
 			p.Numbers[name] = (number ^ hashOf(version)>>12) | 1 // never zero, and with 52 bits exact as a JSON number
 		}
 	}
@@ -74,7 +74,7 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 // AddScoped adds the options of a region to the patch that turns d into next. now is later than every log entry that this location has.
 func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock.Origin, now clock.Time) value.Value {
 	set := func(option, text string) { patch = withNested(patch, "extra", option, value.String(text)) }
-	if d.scoped(scopedOwner) == "" {
+	if d.scopedOption(scopedOwner) == "" {
 		set(scopedOwner, strconv.FormatUint(uint64(anchor), 10))
 	}
 	before, after := d.Promises(), next.Promises()

@@ -29,8 +29,8 @@ const CompactAll = 1
 // DefaultRetention is the retention of streams that declare none.
 const DefaultRetention = 3 * 24 * time.Hour
 
-// Kept returns the retention, or DefaultRetention if none is declared.
-func (s *StreamSpec) Kept() time.Duration {
+// EffectiveRetention returns the retention, or DefaultRetention if none is declared.
+func (s *StreamSpec) EffectiveRetention() time.Duration {
 	if s.Retention <= 0 {
 		return DefaultRetention
 	}
@@ -61,10 +61,10 @@ func readStream(text string) *StreamSpec {
 	return &StreamSpec{Retention: time.Duration(max(ms, 0)) * time.Millisecond, Whole: whole, Compact: compact}
 }
 
-// Changed returns the text for CollectionSpec.Extra that declares the stream with a new retention and compaction setting. The
-// clocks of locations differ by less than aheadMs.
-func (s *StreamSpec) Changed(retention time.Duration, compact bool, wallMs, aheadMs int64) string {
-	next := StreamSpec{Retention: retention, Whole: max(s.Whole, wallMs+aheadMs-s.Kept().Milliseconds())}
+// EncodeChanged returns the text for CollectionSpec.Extra that declares the stream with a new retention and compaction setting.
+// The clocks of locations differ by less than maxSkewMs.
+func (s *StreamSpec) EncodeChanged(retention time.Duration, compact bool, wallMs, maxSkewMs int64) string {
+	next := StreamSpec{Retention: retention, Whole: max(s.Whole, wallMs+maxSkewMs-s.EffectiveRetention().Milliseconds())}
 	if next.Compact = s.Compact; !compact {
 		next.Compact = 0
 	} else if s.Compact == 0 {

@@ -52,27 +52,27 @@ func (u *Unit) add(path value.Path) {
 	}
 }
 
-func (p *Promises) namedValue() value.Value {
+func (p *Promises) checkFieldsValue() value.Value {
 	var out []value.Member
 	for _, text := range slices.Sorted(maps.Keys(p.Named)) {
-		out = append(out, value.Member{Name: text, Value: listOf(p.Named[text])})
+		out = append(out, value.Member{Name: text, Value: stringArray(p.Named[text])})
 	}
 	return value.Object(out...)
 }
 
-func readNamed(promises value.Value) map[string][]string {
+func readCheckFields(promises value.Value) map[string][]string {
 	var out map[string][]string
 	for _, m := range members(promises, "named") {
 		if out == nil {
 			out = map[string][]string{}
 		}
-		out[m.Name], _ = texts(m.Value)
+		out[m.Name], _ = parseStrings(m.Value)
 	}
 	return out
 }
 
-// Name records which fields a check names.
-func (p *Promises) Name(check string, fields []value.Path) error {
+// SetCheckFields records which fields a check names.
+func (p *Promises) SetCheckFields(check string, fields []value.Path) error {
 	if p.Named == nil {
 		p.Named = map[string][]string{}
 	}
@@ -81,5 +81,5 @@ func (p *Promises) Name(check string, fields []value.Path) error {
 		names[i] = path.String()
 	}
 	p.Named[check] = names
-	return eachField(names)
+	return checkFieldNames(names)
 }

@@ -9,11 +9,11 @@ type chunk struct {
 
 // chunkEntry is a change whose key is in chunk.keys.
 type chunkEntry struct {
-	number     uint64
+	number     uint64 // the number of the commit
 	collection uint32
 	keyOffset  uint32
 	keyLength  uint16 // 0 for the change of a count
-	cut        bool
+	cut        bool   // the key was truncated
 }
 
 // successor returns an empty chunk with room for slightly longer keys than those of k.

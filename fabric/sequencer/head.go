@@ -27,15 +27,15 @@ const (
 )
 
 const (
-	wholeRows     = 64 // a vector of up to this many rows is stored whole
-	rebaseDivisor = 8  // the base is rewritten when more than 1/rebaseDivisor of the rows are above it
+	maxFullVectorRows = 64 // a vector of up to this many rows is stored whole
+	rebaseDivisor     = 8  // the base is rewritten when more than 1/rebaseDivisor of the rows are above it
 )
 
 // storeHead adds the head to the open group, and a new base vector when that is due.
 func (m *Machine) storeHead(ceiling clock.Time) {
 	head := StoredHead{Order: m.order, LogBytes: m.logBytes, Mark: m.clock.Now(), Ceiling: ceiling, Vector: m.vector}
-	if len(m.vector) > wholeRows {
-		if !m.findRisen() {
+	if len(m.vector) > maxFullVectorRows {
+		if !m.findRowsAboveBase() {
 			m.base, m.risen = m.sealed.vector, m.risen[:0]
 			m.buf = codec.AppendVector(m.buf[:0], m.base)
 			m.batch.Set(m.keys.State(layout.StateBase), m.buf)
@@ -46,9 +46,9 @@ func (m *Machine) storeHead(ceiling clock.Time) {
 	m.batch.Set(m.keys.State(layout.StateHead), m.buf)
 }
 
-// findRisen lists the rows of the vector that are above the base. It returns false if there are many, or if rows were added
+// findRowsAboveBase lists the rows of the vector that are above the base. It returns false if there are many, or if rows were added
 // or removed.
-func (m *Machine) findRisen() bool {
+func (m *Machine) findRowsAboveBase() bool {
 	if len(m.base) != len(m.vector) {
 		return false
 	}

@@ -25,8 +25,8 @@ func (a *arena) copy(b []byte) []byte {
 	return a.block[start:len(a.block):len(a.block)]
 }
 
-// text is copy for a string.
-func (a *arena) text(b []byte) string {
+// copyString is like copy, but returns a string.
+func (a *arena) copyString(b []byte) string {
 	if a.texts == nil {
 		a.texts = &strings.Builder{}
 	}

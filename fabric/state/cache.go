@@ -11,7 +11,8 @@ import (
 // DefaultCacheBytes is the size of a location's cache unless it is configured.
 const DefaultCacheBytes = 64 << 20
 
-// A record in a segment is: owner u64 | key length u16 | room for the value u16 | value length u16 | key | value.
+// A record in a segment is: owner u64 | key length u16 | value capacity u16 | value length u16 | key | value. The owner is a
+// number that identifies the table.
 const (
 	recordHeader = 14
 	absentLength = 0xffff   // the value length of a cell that is known not to exist
@@ -47,10 +48,10 @@ func (c *Cache) newOwner() uint64 {
 // record is the rest of a segment from the beginning of a record.
 type record []byte
 
-func (r record) owner() uint64   { return binary.LittleEndian.Uint64(r) }
-func (r record) valueStart() int { return recordHeader + int(binary.LittleEndian.Uint16(r[8:])) }
-func (r record) room() int       { return int(binary.LittleEndian.Uint16(r[10:])) }
-func (r record) key() []byte     { return r[recordHeader:r.valueStart()] }
+func (r record) owner() uint64      { return binary.LittleEndian.Uint64(r) }
+func (r record) valueStart() int    { return recordHeader + int(binary.LittleEndian.Uint16(r[8:])) }
+func (r record) valueCapacity() int { return int(binary.LittleEndian.Uint16(r[10:])) }
+func (r record) key() []byte        { return r[recordHeader:r.valueStart()] }
 
 func (r record) value() []byte {
 	if n := binary.LittleEndian.Uint16(r[12:]); n != absentLength {
@@ -70,7 +71,7 @@ func (r record) setValue(value []byte) {
 // hashOf multiplies the owner by 2^64 divided by the golden ratio, which spreads consecutive numbers.
 func hashOf(owner uint64, key []byte) uint64 { return xxhash.Sum64(key) + owner*0x9e3779b97f4a7c15 }
 
-// find returns the record of a cell, or nil. Of two cells with one hash, the index has the later one.
+// find returns the record of a cell, or nil. After a hash collision, the index has only the newer cell.
 func (c *Cache) find(hash, owner uint64, key []byte) record {
 	if at, ok := c.index[hash]; ok {
 		if r := record(c.segments[at/segmentBytes-c.first][at%segmentBytes:]); r.owner() == owner && bytes.Equal(r.key(), key) {
@@ -92,12 +93,12 @@ func (c *Cache) get(owner uint64, key []byte, into *arena) (value []byte, cached
 	return into.copy(r.value()), true
 }
 
-// put caches a value, or with nil that the cell does not exist.
+// put caches a value. A nil value records that the cell does not exist.
 func (c *Cache) put(owner uint64, key, value []byte) {
 	hash := hashOf(owner, key)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r := c.find(hash, owner, key); r != nil && len(value) <= r.room() {
+	if r := c.find(hash, owner, key); r != nil && len(value) <= r.valueCapacity() {
 		r.setValue(value)
 		return
 	}
@@ -146,7 +147,7 @@ func (c *Cache) allocate(size int) (r record, at uint64) {
 // evictOldest removes the oldest segment and returns it for reuse.
 func (c *Cache) evictOldest() []byte {
 	segment := c.segments[0]
-	for r := record(segment); len(r) > 0; r = r[r.valueStart()+r.room():] {
+	for r := record(segment); len(r) > 0; r = r[r.valueStart()+r.valueCapacity():] {
 		if hash := hashOf(r.owner(), r.key()); c.index[hash]/segmentBytes == c.first {
 			delete(c.index, hash)
 		}

@@ -8,7 +8,7 @@ type Reader interface {
 	Scan(from, to []byte, reverse bool, visit func(key, value []byte) bool) error
 }
 
-// Changes is what a step has done to a table.
+// Changes are the writes of one step (one transaction of the writer) to a table.
 type Changes struct {
 	Ranges []Range // deleted before Cells are applied; sorted and disjoint
 	Cells  []Cell  // sorted by key

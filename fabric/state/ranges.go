@@ -6,19 +6,19 @@ import (
 	"sort"
 )
 
-// minRangeCells is the number of cells from which a range is deleted as a range. Many small range deletions slow down all reads of the store.
+// minRangeCells is the minimum number of cells for a range tombstone. Many small range tombstones slow down all reads of the store.
 const minRangeCells = 128
 
 // DeleteRange removes the cells in [from, to). A nil to is no bound. It reads them to keep the size of the table exact,
 // but however many they are, they take little room in Changes.
 func (t *Table) DeleteRange(from, to []byte) {
-	var few [][]byte
+	var firstKeys [][]byte
 	t.Scan(from, to, func(key, _ []byte) bool {
-		few = append(few, t.arena.copy(key))
-		return len(few) < minRangeCells
+		firstKeys = append(firstKeys, t.arena.copy(key))
+		return len(firstKeys) < minRangeCells
 	})
-	if len(few) < minRangeCells {
-		for _, key := range few {
+	if len(firstKeys) < minRangeCells {
+		for _, key := range firstKeys {
 			t.Delete(key)
 		}
 		return

@@ -21,7 +21,7 @@ func (t *Table) ScanReverse(from, to []byte, visit func(key, value []byte) bool)
 	(&scan{table: t, visit: visit, reverse: true}).run(from, to)
 }
 
-// deleteScanned is Delete for the cell that a scan is visiting. It needs no read, also beyond maxScannedBytes.
+// deleteScanned is Delete for the cell that a scan is visiting. It needs no read, even beyond maxScannedBytes.
 func (t *Table) deleteScanned(key, value []byte) {
 	e := t.entry(key)
 	if e == nil {

@@ -16,7 +16,8 @@ const (
 	treeDegree      = 16
 )
 
-// Table is a state table as its writer sees it: the committed cells under the changes of the current step. It belongs to one goroutine.
+// Table is a state table as its writer sees it: the committed cells, overlaid with the changes of the current step
+// (transaction). It belongs to one goroutine.
 //
 // It copies the keys and values that it is given. Reads return no error: after a failure they find nothing, and Err reports it.
 type Table struct {
@@ -40,7 +41,7 @@ type step struct {
 	unsorted []*entry
 	ranges   []Range // the deleted ones, sorted and disjoint
 
-	growth                                 int64 // of the table's size
+	growth                                 int64 // the change of the table's size, in bytes
 	dirtyBytes, writtenBytes, scannedBytes int
 	err                                    error
 }
@@ -70,7 +71,7 @@ func NewTable(cache *Cache, storedBytes int64) *Table {
 // Begin sets the reader for the following calls. It must show the last commit of the table. Dirty cells stay dirty.
 func (t *Table) Begin(reader Reader) {
 	t.reader = reader
-	t.cacheMisses()
+	t.fillCache()
 	if t.dirtyBytes == 0 && t.err == nil {
 		t.step = step{}
 	}
@@ -164,12 +165,12 @@ func (t *Table) add(key, value []byte) *entry {
 		t.lastEntries = 0
 	}
 	e := t.arena.newEntry()
-	e.key, e.value, e.stored = t.arena.text(key), value, value != nil
+	e.key, e.value, e.stored = t.arena.copyString(key), value, value != nil
 	t.entries[e.key], t.last, t.recent = e, e, append(t.recent, e)
 	return e
 }
 
-// set changes an entry. A cell that comes and goes within a step ends clean, so it costs neither the store nor later scans anything.
+// set changes an entry. A cell that is created and deleted within a step ends clean, so it costs neither the store nor later scans anything.
 func (s *step) set(e *entry, value []byte) {
 	if e.dirty {
 		s.dirtyBytes -= len(e.key) + len(e.value) + 1
@@ -204,10 +205,10 @@ func (t *Table) Misses() int { return t.misses }
 // Bytes returns the size of all keys and values, with the changes of the step.
 func (t *Table) Bytes() int64 { return t.storedBytes + t.growth }
 
-// DirtyBytes returns about the size of Changes. It is 0 exactly if they are empty.
+// DirtyBytes returns the approximate size of Changes. It is 0 if and only if they are empty.
 func (t *Table) DirtyBytes() int { return t.dirtyBytes }
 
-// Full reports whether the step should end. The table takes further writes all the same.
+// Full reports whether the step should end. The table still accepts writes.
 func (t *Table) Full() bool { return t.dirtyBytes >= StepBytes || t.writtenBytes >= maxWrittenBytes }
 
 // dirtyEntries returns the dirty entries in no particular order.
@@ -234,7 +235,7 @@ func (t *Table) Changes() Changes {
 
 // Committed records that the store has the Changes, and moves the cells of the step to the cache.
 func (t *Table) Committed() {
-	t.cacheMisses()
+	t.fillCache()
 	for _, e := range t.dirtyEntries() {
 		if e.value == nil {
 			t.cache.remove(t.owner, []byte(e.key))
@@ -246,7 +247,8 @@ func (t *Table) Committed() {
 	t.step = step{}
 }
 
-func (t *Table) cacheMisses() {
+// fillCache caches the unchanged cells that were looked up in the store since Begin.
+func (t *Table) fillCache() {
 	for _, e := range t.recent {
 		if e.missed {
 			t.cache.put(t.owner, []byte(e.key), e.value)
@@ -258,7 +260,7 @@ func (t *Table) cacheMisses() {
 // and the writer opens it again instead.
 func (t *Table) Discard() { t.owner, t.step = t.cache.newOwner(), step{} }
 
-// Close releases the memory of the step and the reader. Cached cells leave the cache as it needs their room.
+// Close releases the memory of the step and the reader. Cached cells stay until they are evicted.
 func (t *Table) Close() {
 	t.Discard()
 	t.reader = nil

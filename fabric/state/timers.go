@@ -22,8 +22,8 @@ type Timers struct {
 // NewTimers returns the timers under a prefix, which it keeps.
 func NewTimers(table *Table, prefix []byte) Timers { return Timers{table, prefix} }
 
-// keyBuffer is the size up to which the key of a cell is built on the stack.
-const keyBuffer = 96
+// maxStackKeyBytes is the size up to which the key of a cell is built on the stack.
+const maxStackKeyBytes = 96
 
 func (t Timers) cellKey(buffer []byte, at int64, key []byte) []byte {
 	return append(AppendTime(append(buffer, t.prefix...), at), key...)
@@ -31,30 +31,30 @@ func (t Timers) cellKey(buffer []byte, at int64, key []byte) []byte {
 
 // Set adds a timer, or replaces its value.
 func (t Timers) Set(at int64, key, value []byte) {
-	cell := t.cellKey(make([]byte, 0, keyBuffer), at, key)
+	cell := t.cellKey(make([]byte, 0, maxStackKeyBytes), at, key)
 	t.table.Put(cell, value)
-	t.lowerBound(cell[len(t.prefix):])
+	t.moveBoundDown(cell[len(t.prefix):])
 }
 
 // Insert is Set without a read, for a timer that is known not to exist.
 func (t Timers) Insert(at int64, key, value []byte) {
-	cell := t.cellKey(make([]byte, 0, keyBuffer), at, key)
+	cell := t.cellKey(make([]byte, 0, maxStackKeyBytes), at, key)
 	t.table.Insert(cell, value)
-	t.lowerBound(cell[len(t.prefix):])
+	t.moveBoundDown(cell[len(t.prefix):])
 }
 
 // Get returns the value of a timer.
 func (t Timers) Get(at int64, key []byte) (value []byte, found bool) {
-	return t.table.Get(t.cellKey(make([]byte, 0, keyBuffer), at, key))
+	return t.table.Get(t.cellKey(make([]byte, 0, maxStackKeyBytes), at, key))
 }
 
 // Cancel removes a timer if it exists.
 func (t Timers) Cancel(at int64, key []byte) {
-	t.table.Delete(t.cellKey(make([]byte, 0, keyBuffer), at, key))
+	t.table.Delete(t.cellKey(make([]byte, 0, maxStackKeyBytes), at, key))
 }
 
-// lowerBound moves the stored bound down to a timer, given as time | key, if the timer is before it.
-func (t Timers) lowerBound(timer []byte) {
+// moveBoundDown moves the stored bound down to a timer, given as time | key, if the timer is before it.
+func (t Timers) moveBoundDown(timer []byte) {
 	if bound := t.bound(); below(timer, bound) {
 		t.table.Put(t.prefix, timer)
 	}
@@ -62,13 +62,13 @@ func (t Timers) lowerBound(timer []byte) {
 
 // bound returns the lower bound, or nil if there is no timer.
 func (t Timers) bound() []byte {
-	if bound, found := t.table.Get(t.prefix); found && t.valid(bound) {
+	if bound, found := t.table.Get(t.prefix); found && t.checkLength(bound) {
 		return bound
 	}
 	return nil
 }
 
-func (t Timers) valid(timer []byte) bool {
+func (t Timers) checkLength(timer []byte) bool {
 	if len(timer) < TimeLen {
 		t.table.fail(errDamagedTimer)
 	}
@@ -78,7 +78,7 @@ func (t Timers) valid(timer []byte) bool {
 // scan visits the timers from a bound on, each as time | key.
 func (t Timers) scan(bound []byte, visit func(timer, value []byte) bool) {
 	t.table.Scan(slices.Concat(t.prefix, bound), PrefixEnd(t.prefix), func(cell, value []byte) bool {
-		return t.valid(cell[len(t.prefix):]) && visit(cell[len(t.prefix):], value)
+		return t.checkLength(cell[len(t.prefix):]) && visit(cell[len(t.prefix):], value)
 	})
 }
 
@@ -106,10 +106,10 @@ func (t Timers) Fire(upto int64, fire func(at int64, key, value []byte) (fired b
 		t.scan(bound, func(timer, value []byte) bool {
 			at, key := Time(timer), timer[TimeLen:]
 			if added := t.bound(); at > upto || added != nil && bytes.Compare(added, timer) <= 0 {
-				t.lowerBound(timer)
+				t.moveBoundDown(timer)
 				return false
 			}
-			t.table.deleteScanned(t.cellKey(make([]byte, 0, keyBuffer), at, key), value)
+			t.table.deleteScanned(t.cellKey(make([]byte, 0, maxStackKeyBytes), at, key), value)
 			if done = fire(at, key, value); !done {
 				if _, replaced := t.Get(at, key); !replaced {
 					t.Set(at, key, value)

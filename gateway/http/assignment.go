@@ -41,7 +41,7 @@ func assigned(body value.Value) []value.Member {
 	return out
 }
 
-// refuse fails when the body has a member that its sender expects to limit rights, and that the operation would ignore.
+// refuse fails if the body has the named member. It is for members that the sender expects to limit rights, but that the operation would ignore.
 func (f *fields) refuse(name, advice string) {
 	if v, _ := f.of.Get(name); !v.IsNull() {
 		f.fail("this operation does not take %s: %s", quote(name), advice)

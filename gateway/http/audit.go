@@ -21,9 +21,9 @@ func (q *request) Describe(e *api.AuditEntry) {
 	}
 }
 
-// namesDefinition reports whether a path parameter may appear in the audit log. The log reaches locations that do not hold the fabric, so it
+// isAuditableParameter reports whether a path parameter may appear in the audit log. The log reaches locations that do not hold the fabric, so it
 // must not contain document keys, or the names of rooms or subscriptions.
-func namesDefinition(parameter string) bool {
+func isAuditableParameter(parameter string) bool {
 	switch parameter {
 	case "{name}", "{id}", "{user}", "{role}", "{attribute}", "{number}", "{tenant}", "{plan}", "{graph}", "{type}", "{kind}", "{thing}",
 		"{location}", "{region}", "{from}", "{to}", "{state}":
@@ -39,7 +39,7 @@ func (q *request) auditTarget() (collection, name string) {
 		switch {
 		case part == "{collection}":
 			collection = q.path.at(i)
-		case namesDefinition(part):
+		case isAuditableParameter(part):
 			names = append(names, q.path.at(i))
 		}
 	}

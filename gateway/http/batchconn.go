@@ -10,9 +10,9 @@ import (
 // batchConn batches the writes of a WebSocket. A system call for each short message would cost more than all other work for it.
 type batchConn struct {
 	net.Conn
-	mu    sync.Mutex
-	held  bool
-	batch []byte
+	mu        sync.Mutex
+	buffering bool
+	batch     []byte
 }
 
 // maxBatchedBytes is the size at which a batch is written early.
@@ -24,7 +24,7 @@ func (t *batchConn) wrap(w http.ResponseWriter) http.ResponseWriter { return bat
 // hold buffers all writes until release.
 func (t *batchConn) hold() {
 	t.mu.Lock()
-	t.held = true
+	t.buffering = true
 	t.mu.Unlock()
 }
 
@@ -32,7 +32,7 @@ func (t *batchConn) hold() {
 func (t *batchConn) release() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.held = false
+	t.buffering = false
 	_ = t.flush()
 }
 
@@ -49,7 +49,7 @@ func (t *batchConn) flush() error {
 func (t *batchConn) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.held {
+	if !t.buffering {
 		return t.Conn.Write(b)
 	}
 	t.batch = append(t.batch, b...)

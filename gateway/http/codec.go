@@ -13,7 +13,7 @@ import (
 // This file passes a request to api.Service.Do. The request implements api.Codec, so that Do can read it in stages. The methods for
 // forwarding are in forward.go, and Describe is in audit.go.
 
-// noRoute is the operation of a request that matches no route. It requires authentication, so that strangers cannot probe for routes.
+// noRoute is the operation of a request that matches no route. It requires authentication, so that anonymous callers cannot probe for routes.
 var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
 
 // run answers a request with the handler of its route.
@@ -46,14 +46,14 @@ func (q *request) do(op *operation.Spec, handle func() error) {
 
 // refuseTransaction refuses a write that names a transaction and cannot be part of one.
 func (q *request) refuseTransaction() error {
-	if q.api.Transaction == "" || q.operation.Transaction != operation.TxRefused || q.reads() {
+	if q.api.Transaction == "" || q.operation.Transaction != operation.TxRefused || q.isReadMethod() {
 		return nil
 	}
 	return api.Fail(api.TransactionOperation, "%s %s; send it without the header %s", q.hr.Method, quote(q.hr.URL.Path), transactionHeader)
 }
 
-// reads reports whether the method is one that changes nothing.
-func (q *request) reads() bool {
+// isReadMethod reports whether the method is one that changes nothing.
+func (q *request) isReadMethod() bool {
 	return q.hr.Method == http.MethodGet || q.hr.Method == http.MethodHead
 }
 
@@ -108,13 +108,13 @@ func (q *request) resource() string {
 	return ""
 }
 
-// shortBody is the largest body, in bytes, that is expected to arrive with the headers or soon after. For a longer body the deadline
+// maxShortBodyBytes is the largest body, in bytes, that is expected to arrive with the headers or soon after. For a longer body the deadline
 // restarts after the upload, because the time of the upload depends on the client's link.
-const shortBody = 4 << 10
+const maxShortBodyBytes = 4 << 10
 
 // ReadBody implements api.Codec.
 func (q *request) ReadBody() error {
-	if n := q.hr.ContentLength; n >= 0 && n <= shortBody {
+	if n := q.hr.ContentLength; n >= 0 && n <= maxShortBodyBytes {
 		return nil
 	}
 	if q.streamsBody() {
@@ -154,5 +154,5 @@ func (q *request) Context() context.Context { return q.ctx }
 // Status implements api.Codec.
 func (q *request) Status() int { return q.status }
 
-// confirm must be called before the status of a successful reply is written.
-func (q *request) confirm() error { return q.api.Confirm(q.ctx, !q.reads()) }
+// confirm waits for other locations if the caller asked for that. It must be called before the status of a successful reply is written.
+func (q *request) confirm() error { return q.api.Confirm(q.ctx, !q.isReadMethod()) }

@@ -19,8 +19,8 @@ func (q *request) defaultDeadline(d time.Duration) (ctx context.Context, cancel 
 	return api.FailFast(ctx), cancel
 }
 
-// detach implements api.Call.Detach. The deadline, a shutdown and a forced move of the fabric (database) to another machine
-// still end the request.
+// detach implements api.Call.Detach: the request continues if its client disconnects. The deadline, a shutdown and a forced
+// move of the fabric (database) to another machine still end it.
 func (q *request) detach() context.Context {
 	if _, recorded := q.sent.ResponseWriter.(*recorder); recorded { // an asynchronous job must stay cancellable
 		return q.ctx

@@ -21,7 +21,7 @@ import (
 // routeTimeout is how long a request without a deadline of its own waits for its fabric to move, or for a machine that does not answer.
 const routeTimeout = 30 * time.Second
 
-// MayAnswer reports whether a follower should look at a request, rather than leave it to the owner. It does not authenticate.
+// MayAnswer reports whether a follower should try to serve a request, rather than forward it to the owner. It does not authenticate.
 func (s *Server) MayAnswer(hr *http.Request) bool {
 	viaOwner := routing.IsViaOwner(hr.Context())
 	q := request{hr: hr, query: query(hr.URL.RawQuery)}
@@ -48,7 +48,7 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 	return s.service.Routes.AnyDelegated(cmp.Or(q.path.fabric, api.SystemFabric))
 }
 
-// dispatch takes a request to the machine that can answer it, in a location of several.
+// dispatch routes one request to the machine that can serve it, in a location with several machines.
 type dispatch struct {
 	server  *Server
 	w       http.ResponseWriter
@@ -73,7 +73,7 @@ func (d *dispatch) run() (forwarded bool) {
 		return false
 	}
 	if d.maySpeculate() {
-		if err := d.keepBody(); err != nil {
+		if err := d.bufferBody(); err != nil {
 			d.refuse(err)
 			return false
 		}
@@ -113,11 +113,11 @@ func (d *dispatch) setDeadline(remaining time.Duration) {
 	d.hr.Header.Set("Selvedge-Deadline", max(remaining, time.Millisecond).Truncate(time.Millisecond).String())
 }
 
-// attempt answers the request on this machine, or sets d.detour and leaves no trace.
+// attempt serves the request on this machine, or sets d.detour without any other effect.
 func (d *dispatch) attempt() {
 	s, routes := d.server, d.server.service.Routes
 	if routes.Follower() && (!s.MayAnswer(d.hr) || routes.Sync(d.hr.Context()) != nil) {
-		d.detour = &routing.Elsewhere{Machine: routing.Owner}
+		d.detour = &routing.WrongMachineError{Machine: routing.Owner}
 		return
 	}
 	var ctx context.Context
@@ -128,12 +128,12 @@ func (d *dispatch) attempt() {
 	d.visit, d.aborted = routing.Visit{Abort: d.abort}, false
 	q.dispatch, q.api.Visit, q.api.Replayable = d, &d.visit, d.body != nil
 	defer q.end()
-	defer d.leave(q)
+	defer d.finishVisit(q)
 	s.answer(q)
 	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
 	if d.detour != nil {
 		if q.whole && d.body == nil { // the attempt has read the body to find the region
-			d.keepRead(q.body)
+			d.saveBodyForReplay(q.body)
 		}
 		d.rewind()
 	}
@@ -153,11 +153,12 @@ func (d *dispatch) abort() {
 	}
 }
 
-// workPerByte is the load that a byte of a request's body counts for.
+// workPerByte is the estimated processing time for each byte of a request's body.
 const workPerByte = 20 * time.Nanosecond
 
-// leave ends the visit, and estimates its load. Most of a write's time is the wait for its commit, so its size counts instead.
-func (d *dispatch) leave(q *request) {
+// finishVisit unregisters the request from the routing table, and reports its estimated load. A write spends most of its time
+// waiting for its commit, so its size is used instead.
+func (d *dispatch) finishVisit(q *request) {
 	switch op := q.api.Operation; {
 	case q.call.Fabric == nil:
 		d.visit.Leave()
@@ -185,7 +186,7 @@ func (d *dispatch) replaceOneTimePassword(authorization string) {
 func (d *dispatch) giveUp() (forwarded bool) {
 	code := api.DeadlineExceeded
 	if d.server.streams.Err() != nil {
-		if d.detour = (&routing.Elsewhere{Machine: routing.Owner}); d.forward() {
+		if d.detour = (&routing.WrongMachineError{Machine: routing.Owner}); d.forward() {
 			return true
 		}
 		code = api.ShuttingDown
@@ -203,7 +204,7 @@ func (d *dispatch) refuse(err error) {
 
 // forward lets another machine answer. It returns false if the request must be routed again.
 func (d *dispatch) forward() bool {
-	var to *routing.Elsewhere
+	var to *routing.WrongMachineError
 	if !errors.As(d.detour, &to) {
 		return false
 	}
@@ -218,7 +219,7 @@ func (d *dispatch) forward() bool {
 
 // forwardRecorded forwards a request that has no connection of its own.
 func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string) (answered bool) {
-	// The library's proxy reports a reply that breaks off only with a panic, and only to a request of a server.
+	// httputil.ReverseProxy reports a truncated reply only with a panic, and only if the context has an http.Server.
 	hr = hr.Clone(context.WithValue(hr.Context(), http.ServerContextKey, d.server.http))
 	defer func() {
 		if p := recover(); p != nil {
@@ -231,7 +232,7 @@ func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string
 	}()
 	hr.Proto, hr.ProtoMajor, hr.ProtoMinor = "HTTP/1.1", 1, 1 // a recorder has no stream to flush
 	for name, values := range hr.Header {
-		if unsendable(name, values) {
+		if isInvalidHeader(name, values) {
 			d.refuse(api.Fail(api.BadParameter, "header %s has characters that HTTP forbids", quote(name)))
 			return true
 		}
@@ -241,8 +242,8 @@ func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string
 	return d.server.service.Routes.Peers().ForwardHTTP(w, hr, machine)
 }
 
-// unsendable reports whether HTTP forbids a header, which a part of a batch may still have.
-func unsendable(name string, values []string) bool {
+// isInvalidHeader reports whether a header has characters that HTTP forbids. The parts of a batch request can have such headers.
+func isInvalidHeader(name string, values []string) bool {
 	return name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) ||
 		strings.ContainsFunc(strings.Join(values, ""), func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
 }
@@ -253,7 +254,7 @@ func (e *ending) onStop(visit *routing.Visit, cancel func()) (undo func()) {
 	if visit == nil {
 		return func() { undoShutdown() }
 	}
-	undoMove := context.AfterFunc(visit.Linger(), cancel)
+	undoMove := context.AfterFunc(visit.MarkLongLived(), cancel)
 	return func() { undoShutdown(); undoMove() }
 }
 

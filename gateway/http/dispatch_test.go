@@ -49,7 +49,7 @@ func TestWhichMachineAnswers(t *testing.T) {
 		w.answeredBy("c", 200, "GET", "/document/c/a", "", sessionHeader, session)
 		w.answeredBy("c", 404, "GET", "/document/c/b", "", "Selvedge-Consistency", "eventual")
 		w.answeredBy("c", 200, "PUT", "/document/c?onlyget=true", `["a"]`)
-		w.answeredBy(runs, 202, "POST", "/document/c", `{"text":"`+strings.Repeat("x", 2*shortBody)+`"}`)
+		w.answeredBy(runs, 202, "POST", "/document/c", `{"text":"`+strings.Repeat("x", 2*maxShortBodyBytes)+`"}`)
 		w.answeredBy("c", 201, "POST", "/cursor", `{"query":"RETURN 1"}`)
 		w.answeredBy(runs, 200, "POST", "/web/hello", "{}", "Authorization", wrongPassword)
 		w.answeredBy(runs, 200, "GET", "/document/c/a", "", "Selvedge-Consistency", "bounded=1s")

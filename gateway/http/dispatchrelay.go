@@ -20,14 +20,14 @@ import (
 // relayHeader marks a request whose body is a forwarding.Request in gob. Only a follower accepts it, and only from the owner.
 const relayHeader = "Selvedge-Machine-Relay"
 
-// relayPause is how long the owner waits before it retries a request that a follower has refused.
-const relayPause = 20 * time.Millisecond
+// relayRetryInterval is how long the owner waits before it retries a request that a follower has refused.
+const relayRetryInterval = 20 * time.Millisecond
 
-// forwardRelayed is forward for a request of another location.
+// forwardRelayed is like forward, for a request that came from another location.
 func (d *dispatch) forwardRelayed(w *relay, machine string) bool {
 	var body bytes.Buffer
 	if d.server.service.Routes.Follower() || gob.NewEncoder(&body).Encode(w.request) != nil {
-		w.passedOn = true // without a reply, so that the sender routes it again
+		w.delegated = true // without a reply, so that the sender routes it again
 		return true
 	}
 	hr := &http.Request{Method: http.MethodPost, URL: &url.URL{Path: "/"}, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Host: "localhost",
@@ -37,10 +37,10 @@ func (d *dispatch) forwardRelayed(w *relay, machine string) bool {
 		return false
 	}
 	if answer.status == http.StatusMisdirectedRequest {
-		_ = env.Sleep(d.hr.Context(), d.server.clock, relayPause) // the caller checks the context
+		_ = env.Sleep(d.hr.Context(), d.server.clock, relayRetryInterval) // the caller checks the context
 		return false
 	}
-	w.passedOn, w.delegateReply = true, new(forwarding.Reply)
+	w.delegated, w.delegateReply = true, new(forwarding.Reply)
 	if answer.status == http.StatusOK && gob.NewDecoder(bytes.NewReader(answer.body)).Decode(w.delegateReply) != nil {
 		answer.broken.Store(true)
 	}
@@ -62,5 +62,5 @@ func (d *dispatch) acceptRelayed() {
 		d.refuse(api.Fail(api.Misdirected, "the header %s is reserved for the machines of a location", relayHeader))
 		return
 	}
-	_ = gob.NewEncoder(d.w).Encode(reply) // the owner notices a reply that breaks off
+	_ = gob.NewEncoder(d.w).Encode(reply) // the owner detects a truncated reply
 }

@@ -12,7 +12,7 @@ import (
 
 // hasShortBody reports whether a request's body is small, and is sent without waiting for 100 Continue.
 func hasShortBody(hr *http.Request) bool {
-	return hr.ContentLength >= 0 && hr.ContentLength <= shortBody && len(hr.Header["Expect"]) == 0
+	return hr.ContentLength >= 0 && hr.ContentLength <= maxShortBodyBytes && len(hr.Header["Expect"]) == 0
 }
 
 // maySpeculate reports whether the request is a query that this machine may try on its read-only replica of the fabric.
@@ -32,9 +32,9 @@ func (d *dispatch) maySpeculate() bool {
 	return op != nil && op.Machine == operation.OnAnyMachineIfShort
 }
 
-// keepBody reads the body before the first attempt, so that a slow client cannot delay a move of the fabric to another machine.
+// bufferBody reads the body before the first attempt, so that a slow client cannot delay a move of the fabric to another machine.
 // The buffer is not pooled, because the Front forwards a request after the gateway has returned.
-func (d *dispatch) keepBody() error {
+func (d *dispatch) bufferBody() error {
 	d.body = make([]byte, d.hr.ContentLength)
 	if _, err := io.ReadFull(d.hr.Body, d.body); err != nil {
 		return api.Fail(api.BadParameter, "the body ended early: %v", err)
@@ -45,14 +45,14 @@ func (d *dispatch) keepBody() error {
 	return nil
 }
 
-// keepRead keeps a body that an attempt has read.
-func (d *dispatch) keepRead(body []byte) {
+// saveBodyForReplay copies a body that an attempt has already read.
+func (d *dispatch) saveBodyForReplay(body []byte) {
 	d.body, d.hr = bytes.Clone(body), d.hr.Clone(d.hr.Context())
 	d.hr.Body, d.hr.ContentLength, d.hr.TransferEncoding = http.NoBody, int64(len(body)), nil
 	d.hr.Header.Del("Expect")
 }
 
-// rewind lets the next attempt, or another machine, read a kept body.
+// rewind lets the next attempt, or another machine, read the buffered body.
 func (d *dispatch) rewind() {
 	if len(d.body) > 0 {
 		d.hr.Body = io.NopCloser(bytes.NewReader(d.body))

@@ -86,7 +86,7 @@ func TestWhichMachineAnswersAQuery(t *testing.T) {
 		w.queriedAt(runs, `"error":true`, "FOR i IN 1..2 RETURN ASSERT(i < 2, 'no')", `,"stream":true`)
 		w.queriedAt("c", `"count":2`, "FOR i IN 1..2 RETURN i", `,"batchSize":2,"count":true`)
 		w.queriedAt(runs, `"hasMore":true`, "FOR i IN 1..2 RETURN i", `,"batchSize":1`)
-		w.queriedAt(runs, `[1]`, "RETURN 1"+strings.Repeat(" ", shortBody), "")
+		w.queriedAt(runs, `[1]`, "RETURN 1"+strings.Repeat(" ", maxShortBodyBytes), "")
 		w.queriedAt(runs, `[1]`, "RETURN 1", "", "Selvedge-Consistency", "stable")
 		w.queriedAt(runs, `[1]`, "RETURN 1", "", transactionHeader, w.openTransaction())
 		for name, text := range map[string]string{"read": "FOR d IN c RETURN d", "write": "INSERT {} INTO c"} {

@@ -24,7 +24,7 @@ func forEndUsers(handler func(endUserRequest) error) func(*request) error {
 }
 
 func issuerValue(name string, d api.Issuer) value.Value {
-	text, _ := json.Marshal(d) // it has only strings, with their maps and slices
+	text, _ := json.Marshal(d) // cannot fail: it has only strings, and maps and slices of them
 	v, _ := value.Parse(text, value.Limits{Bytes: len(text)})
 	return v.With("name", value.String(name))
 }

@@ -14,11 +14,11 @@ import (
 
 // fileExport is a request to GET /export whose reply is a file.
 type fileExport struct {
-	q     *request
-	media string
-	write func(ctx context.Context, out io.Writer) error
-	csv   rowfile.CSVOptions
-	rows  spread.Rows
+	q           *request
+	contentType string
+	write       func(ctx context.Context, out io.Writer) error
+	csv         rowfile.CSVOptions
+	rows        spread.Rows
 }
 
 // newFileExport reads the parameters. It returns nil for a request that wants
@@ -35,11 +35,11 @@ func (q *request) newFileExport() (*fileExport, error) {
 	case "", rowfile.JSON:
 		return nil, nil
 	case rowfile.JSONL:
-		e.media, e.write = "application/x-ndjson", e.writeLines
+		e.contentType, e.write = "application/x-ndjson", e.writeLines
 	case "parquet":
-		e.media, e.write = "application/vnd.apache.parquet", e.writeParquet
+		e.contentType, e.write = "application/vnd.apache.parquet", e.writeParquet
 	case rowfile.CSV:
-		e.media, e.write = "text/csv; charset=utf-8", e.writeCSV
+		e.contentType, e.write = "text/csv; charset=utf-8", e.writeCSV
 		return e, e.parseCSVOptions()
 	default:
 		return nil, api.Fail(api.BadParameter, "format=%s: want json, jsonl, csv or parquet", quote(format))
@@ -55,7 +55,7 @@ func (e *fileExport) parseCSVOptions() error {
 		err = e.csv.Check()
 	}
 	if err != nil {
-		return api.Fail(api.BadParameter, "%s", rowfile.Respell(err.Error(), parameterOf))
+		return api.Fail(api.BadParameter, "%s", rowfile.Respell(err.Error(), queryParameterName))
 	}
 	return query.flags(flagPlace{"escapeFormulas", &e.csv.EscapeFormulas})
 }
@@ -72,7 +72,7 @@ func (e *fileExport) send(rows spread.Rows) error {
 	if q.header("Selvedge-Deadline") == "" {
 		deadline = context.Background()
 	}
-	f := &flow{q: q, ctx: ctx, media: []string{e.media}, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
+	f := &flow{q: q, ctx: ctx, media: []string{e.contentType}, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
 	defer f.end()
 	q.out = q.out[:0]
 	out := flowWriter{f}
@@ -111,8 +111,8 @@ func (w flowWriter) flush() error {
 	return w.push()
 }
 
-// each visits the JSON of the documents.
-func (e *fileExport) each(ctx context.Context, visit func(document []byte) error) error {
+// forEachDocument calls visit with the JSON of each document, and yields to other requests in between.
+func (e *fileExport) forEachDocument(ctx context.Context, visit func(document []byte) error) error {
 	return e.rows(ctx, func(document []byte) error {
 		api.GiveWay(ctx, &e.q.call)
 		return visit(document)
@@ -130,7 +130,7 @@ func encodedRows(list *api.Listing, encode func(*api.Document, []byte) []byte) s
 }
 
 func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {
-	return e.each(ctx, func(document []byte) error {
+	return e.forEachDocument(ctx, func(document []byte) error {
 		_, err := out.Write(append(document, '\n'))
 		return err
 	})
@@ -139,9 +139,9 @@ func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {
 func (e *fileExport) writeCSV(ctx context.Context, out io.Writer) error {
 	if len(e.csv.Columns) == 0 {
 		var survey rowfile.Survey
-		err := e.each(ctx, func(document []byte) error {
+		err := e.forEachDocument(ctx, func(document []byte) error {
 			if err := survey.Add(document); err != nil {
-				return api.Fail(api.BadParameter, "format=csv: %s", rowfile.Respell(err.Error(), parameterOf))
+				return api.Fail(api.BadParameter, "format=csv: %s", rowfile.Respell(err.Error(), queryParameterName))
 			}
 			return nil
 		})
@@ -156,7 +156,7 @@ func (e *fileExport) writeCSV(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return api.Fail(api.BadParameter, "format=csv: %v", err)
 	}
-	if err := e.each(ctx, w.Write); err != nil {
+	if err := e.forEachDocument(ctx, w.Write); err != nil {
 		return err
 	}
 	return w.Close()
@@ -174,13 +174,13 @@ func (e *fileExport) writeParquet(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer func() { _ = w.Abort() }() // the next start removes any leftover files
-	err = e.each(ctx, func(document []byte) error {
+	err = e.forEachDocument(ctx, func(document []byte) error {
 		if err := lease.Grow(len(document)); err != nil {
 			return err
 		}
 		return w.Write(document)
 	})
-	if errors.Is(err, spool.ErrQuota) || errors.Is(err, spool.ErrRoom) {
+	if errors.Is(err, spool.ErrQuota) || errors.Is(err, spool.ErrNoSpace) {
 		return api.Fail(api.ResourceLimit, "Parquet is made from a temporary copy of the documents, and %v (limits.import); use format=jsonl, or selvedge export", err)
 	}
 	if err != nil {

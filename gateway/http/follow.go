@@ -25,12 +25,12 @@ type source[M any] interface {
 	Next(ctx context.Context) (M, error)
 }
 
-// follower reads a source for a caller, and ends when the caller loses access.
+// follower reads a change feed or live query for a client, and ends when the client loses access. It is unrelated to follower machines.
 type follower[M any] struct {
 	*request
 	feed          source[M]
 	ctx           context.Context // has no deadline; ends when the client leaves or the server stops
-	checked       time.Duration   // when the credential was last checked
+	checkedAt     time.Duration   // when the credential was last checked
 	rightsChanged context.Context // ends when any caller's permissions change; nil before the first check
 	wait          waitContext
 	// message is the result of next, valid until the following call. It is a field to keep the stacks of idle followers small.
@@ -40,18 +40,18 @@ type follower[M any] struct {
 // waitContext is the context in which a follower waits. Many messages share one, because creating a context costs more than delivering a message.
 type waitContext struct {
 	ctx     context.Context // ends at the heartbeat, when the client leaves, and when any permissions change
-	end     func()
+	cancel  func()
 	renewAt time.Duration // when a new one replaces it
 }
 
 // watch starts reading a source. The returned function stops it.
 func watch[M any](q *request, feed source[M]) (*follower[M], context.CancelFunc) {
-	f := &follower[M]{request: q, feed: feed, checked: q.server.service.Monotonic()}
-	f.wait.end = func() {}
+	f := &follower[M]{request: q, feed: feed, checkedAt: q.server.service.Monotonic()}
+	f.wait.cancel = func() {}
 	var cancel context.CancelFunc
 	f.ctx, cancel = context.WithCancel(q.hr.Context())
 	stop := q.server.onStop(q.api.Visit, cancel)
-	return f, func() { stop(); f.wait.end(); cancel() }
+	return f, func() { stop(); f.wait.cancel(); cancel() }
 }
 
 // next waits for a message and puts it in f.message. When a heartbeat is due, it reports neither a message nor an error.
@@ -83,11 +83,11 @@ func (f *follower[M]) next() (got bool, err error) {
 			return false, err
 		}
 	}
-	if now := f.server.service.Monotonic(); !got || now-f.checked >= recheckInterval {
+	if now := f.server.service.Monotonic(); !got || now-f.checkedAt >= recheckInterval {
 		if err := f.again(f.ctx); err != nil {
 			return false, err
 		}
-		f.checked = now
+		f.checkedAt = now
 	}
 	return got, nil
 }
@@ -98,14 +98,14 @@ func (f *follower[M]) renewWait() {
 	if f.wait.ctx != nil && f.wait.ctx.Err() == nil && now < f.wait.renewAt {
 		return
 	}
-	f.wait.end()
+	f.wait.cancel()
 	ctx, cancel := context.WithTimeout(f.ctx, heartbeat)
 	stopWatching := context.AfterFunc(f.rightsChanged, cancel)
-	f.wait = waitContext{ctx: ctx, end: func() { stopWatching(); cancel() }, renewAt: now + heartbeat/2}
+	f.wait = waitContext{ctx: ctx, cancel: func() { stopWatching(); cancel() }, renewAt: now + heartbeat/2}
 }
 
-// sendEvents answers with server-sent events: first q.out, and then each result of more.
-func (q *request) sendEvents(ctx context.Context, more func(dst []byte) ([]byte, error)) error {
+// sendEvents replies with server-sent events: first q.out, and then each result of appendNext.
+func (q *request) sendEvents(ctx context.Context, appendNext func(dst []byte) ([]byte, error)) error {
 	q.stream = true
 	control := http.NewResponseController(q.w)
 	_ = control.SetReadDeadline(time.Time{}) // a feed outlives the timeout for reading a request
@@ -127,7 +127,7 @@ func (q *request) sendEvents(ctx context.Context, more func(dst []byte) ([]byte,
 			return nil
 		}
 		var err error
-		if q.out, err = more(q.out[:0]); err != nil {
+		if q.out, err = appendNext(q.out[:0]); err != nil {
 			return q.endFeed(ctx, err)
 		}
 	}
@@ -211,8 +211,8 @@ func (l smallBufferWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 // sendText sends a message. A context that ends during the write closes the connection; one that has already ended does not.
 func (q *request) sendText(ctx context.Context, r *socketClient, text []byte) error {
-	r.writing.Lock()
-	defer r.writing.Unlock()
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -225,12 +225,12 @@ func (q *request) sendText(ctx context.Context, r *socketClient, text []byte) er
 // socketClient is the client of a WebSocket. It may lag by megabytes of buffered data. Writes have no timeout here, because package listen
 // detects a stalled client.
 type socketClient struct {
-	socket  *websocket.Conn
-	conn    *batchConn // the connection below the socket, if writes are batched
-	work    sync.WaitGroup
-	writing sync.Mutex  // held while a message is written
-	sending atomic.Bool // a message is being written
-	pinged  atomic.Bool // a ping is unanswered
+	socket      *websocket.Conn
+	conn        *batchConn // the connection below the socket, if writes are batched
+	goroutines  sync.WaitGroup
+	writeMu     sync.Mutex  // held while a message is written
+	sending     atomic.Bool // a message is being written
+	pingPending atomic.Bool // a ping is unanswered
 }
 
 // discardInput discards what the client sends; some clients send texts as a keep-alive. Reading also answers pings. The returned context
@@ -238,7 +238,7 @@ type socketClient struct {
 func (r *socketClient) discardInput(ctx context.Context) (connCtx context.Context) {
 	connCtx, cancel := context.WithCancel(ctx)
 	r.socket.SetReadLimit(-1)
-	r.work.Go(func() {
+	r.goroutines.Go(func() {
 		defer cancel()
 		for {
 			_, text, err := r.socket.Reader(connCtx)
@@ -258,9 +258,9 @@ func (r *socketClient) mayPong(context.Context, []byte) bool { return !r.sending
 
 // ping keeps proxies from closing an idle connection.
 func (r *socketClient) ping(ctx context.Context) {
-	if r.pinged.CompareAndSwap(false, true) {
-		r.work.Go(func() {
-			defer r.pinged.Store(false)
+	if r.pingPending.CompareAndSwap(false, true) {
+		r.goroutines.Go(func() {
+			defer r.pingPending.Store(false)
 			_ = r.socket.Ping(ctx) // the reader notices a broken connection
 		})
 	}
@@ -268,7 +268,7 @@ func (r *socketClient) ping(ctx context.Context) {
 
 func (r *socketClient) close() {
 	_ = r.socket.CloseNow()
-	r.work.Wait()
+	r.goroutines.Wait()
 }
 
 // endSocket closes a WebSocket with the reason.

@@ -26,8 +26,8 @@ func (q *request) routing() api.Routing {
 	if !portable {
 		return api.Routing{}
 	}
-	if o.lease >= 0 {
-		return api.Routing{Forwardable: true, Portable: true, Lease: q.path.at(o.lease)}
+	if o.leaseSegment >= 0 {
+		return api.Routing{Forwardable: true, Portable: true, Lease: q.path.at(o.leaseSegment)}
 	}
 	return api.Routing{Forwardable: true, Portable: true, Lease: q.transaction()}
 }
@@ -41,7 +41,7 @@ func (q *request) Encode() (*forwarding.Request, error) {
 		return nil, err
 	}
 	return &forwarding.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
-		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.ID != "visitFunction" && (q.reads() || q.operation.ReadOnly())}, nil
+		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.ID != "visitFunction" && (q.isReadMethod() || q.operation.ReadOnly())}, nil
 }
 
 // WriteForwarded implements api.Codec.
@@ -59,7 +59,7 @@ type relay struct {
 	cancel context.CancelFunc
 
 	request       *forwarding.Request
-	passedOn      bool              // the fabric runs on another machine
+	delegated     bool              // the fabric runs on another machine
 	delegateReply *forwarding.Reply // that machine's reply; nil if the request has had no effect
 }
 
@@ -91,7 +91,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	}
 	s.serveRelay(w, (&http.Request{Method: r.Method, URL: target, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: r.Header, Host: r.Host,
 		RemoteAddr: r.Remote, Body: io.NopCloser(bytes.NewReader(r.Body)), ContentLength: int64(len(r.Body))}).WithContext(ctx))
-	if w.passedOn {
+	if w.delegated {
 		return w.delegateReply
 	}
 	if w.over {

@@ -17,12 +17,12 @@ import (
 // Front holds the connections of clients on one machine of a location that has several. It outlives the Server, which
 // is replaced when the machine becomes or stops being the location's leader (its owner).
 type Front struct {
-	port  *listen.Port
-	http  *http.Server
-	parts *multiplex.Server // nil without multiplexing
+	port        *listen.Port
+	http        *http.Server
+	multiplexer *multiplex.Server // nil without multiplexing
 }
 
-// NewFront makes a front with the log and the settings for connections of cfg. mqtt serves a connection until it ends.
+// NewFront returns a Front that uses the logger and connection settings of cfg. mqtt serves a connection until it ends.
 func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
 	port := newPort(&cfg, env.RealClock(), func(conn net.Conn) bool {
 		mqtt(conn)
@@ -30,8 +30,8 @@ func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
 	})
 	f := &Front{port: port, http: newHTTPServer(handler, port.MarkUsed, cfg.Log)}
 	if cfg.Multiplex {
-		f.parts = multiplex.NewServer(handler, env.RealClock(), cfg.Log)
-		f.http.Handler = withMultiplexing(handler, f.parts)
+		f.multiplexer = multiplex.NewServer(handler, env.RealClock(), cfg.Log)
+		f.http.Handler = withMultiplexing(handler, f.multiplexer)
 	}
 	return f
 }
@@ -53,9 +53,9 @@ func (f *Front) Serve(l net.Listener) error {
 // Shutdown stops accepting, and waits for requests until the context ends.
 func (f *Front) Shutdown(ctx context.Context) {
 	f.port.CloseUnused()
-	if f.parts != nil {
-		f.parts.Drain()
-		defer f.parts.Shutdown(ctx)
+	if f.multiplexer != nil {
+		f.multiplexer.Drain()
+		defer f.multiplexer.Shutdown(ctx)
 	}
 	if f.http.Shutdown(ctx) != nil {
 		_ = f.http.Close() // its error would only repeat that of Shutdown
@@ -73,19 +73,19 @@ func (s *Server) TryHTTP(w http.ResponseWriter, hr *http.Request) bool {
 	}
 	ctx, cancel := context.WithCancel(hr.Context())
 	defer cancel()
-	cut := make(chan struct{})
+	aborted := make(chan struct{})
 	abort := func() { // Shutdown cannot close a connection of the front
 		control := http.NewResponseController(w)
 		_, _ = control.SetReadDeadline(brokenOff), control.SetWriteDeadline(brokenOff)
 	}
-	keep := context.AfterFunc(s.relays.open, func() {
-		defer close(cut)
+	stopAbort := context.AfterFunc(s.relays.open, func() {
+		defer close(aborted)
 		abort()
 		cancel()
 	})
 	defer func() {
-		if !keep() {
-			<-cut
+		if !stopAbort() {
+			<-aborted
 			abort() // the handler may have extended the deadlines, and an empty reply would mean success
 		}
 	}()

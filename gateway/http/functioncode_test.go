@@ -170,7 +170,7 @@ func TestModules(t *testing.T) {
 	deploy := func(code []byte) string {
 		return `{"language":"wasm","code":"` + base64.StdEncoding.EncodeToString(code) + `"}`
 	}
-	w.good(200, "PUT", base+"/functions/reserve", deploy(wasitest.Asking("insert", `["seats",{"_key":"12a"}]`)))
+	w.good(200, "PUT", base+"/functions/reserve", deploy(wasitest.HostCallProgram("insert", `["seats",{"_key":"12a"}]`)))
 	if got := w.callFunction("reserve", ""); got != `{"_id":"seats/12a","_key":"12a"}` {
 		t.Errorf("the result is %s", got)
 	}

@@ -6,14 +6,14 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 )
 
-// functionOptions lists the members of a deployment that older servers ignore, so that clients can ask before they rely on one.
+// functionOptions lists the members of a deployment that older servers ignore, so that clients can check for support before they rely on one.
 func functionOptions() []string {
 	return []string{"strict", "action", "runAs", "tickets", "limits", "sourceMap"}
 }
 
 // readFunctionOptions reads the members of functionOptions.
 func readFunctionOptions(f *fields, d *functions.DeployRequest) {
-	d.Strict, d.Action, d.Tickets, d.SourceMap = f.flag("strict", false), f.flag("action", false), namesIn(f, "tickets"), f.text("sourceMap")
+	d.Strict, d.Action, d.Tickets, d.SourceMap = f.flag("strict", false), f.flag("action", false), readNames(f, "tickets"), f.text("sourceMap")
 	runAs := f.text("runAs")
 	if d.RunAsCaller = runAs == "caller"; runAs != "" && !d.RunAsCaller {
 		f.fail(`runAs is %s: want "caller", or omit it to run the function with its own roles`, quote(runAs))

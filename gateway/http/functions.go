@@ -12,8 +12,8 @@ import (
 
 func (q *request) functions() functions.Verbs { return functions.Of(q.server.service) }
 
-// deployment describes a version of a function.
-func deployment(f *functions.Deployment) value.Value {
+// deploymentValue describes a version of a function.
+func deploymentValue(f *functions.Deployment) value.Value {
 	out := []value.Member{str("name", f.Name), str("version", f.Version), str("deployed", isoTime(f.Deployed)), str("user", f.User)}
 	if f.Roles != nil {
 		out = append(out, member("roles", textArray(f.Roles)))
@@ -58,15 +58,15 @@ func (q *request) listDeployments() error {
 	}
 	out := make([]value.Value, len(list))
 	for i := range list {
-		out[i] = deployment(&list[i])
+		out[i] = deploymentValue(&list[i])
 		if !withMetrics {
 			continue
 		}
-		active, err := q.functions().Stats(q.ctx, &q.call, &list[i], backlog)
+		stats, err := q.functions().Stats(q.ctx, &q.call, &list[i], backlog)
 		if err != nil {
 			return err
 		}
-		out[i] = out[i].With("figures", functionMetricsValue(&active))
+		out[i] = out[i].With("figures", functionMetricsValue(&stats))
 	}
 	if withOptions {
 		return q.ok(http.StatusOK, member("result", value.Array(out...)), member("options", textArray(functionOptions())))
@@ -91,7 +91,7 @@ func (q *request) deployFunction() error {
 	}
 	f := object(body)
 	d := functions.DeployRequest{Name: q.path.at(1), Source: f.want("code"), Language: f.text("language"), Stream: f.text("stream"), Schedule: f.text("schedule"), Attempts: int(f.integer("attempts", 0, 0, 1000)),
-		Roles: namesIn(f, "roles"), Hosts: namesIn(f, "hosts"), Secrets: namesIn(f, "secrets"), Public: f.flag("public", false)}
+		Roles: readNames(f, "roles"), Hosts: readNames(f, "hosts"), Secrets: readNames(f, "secrets"), Public: f.flag("public", false)}
 	readFunctionOptions(f, &d)
 	if f.err != nil {
 		return f.err
@@ -101,7 +101,7 @@ func (q *request) deployFunction() error {
 	if err != nil {
 		return err
 	}
-	out := deployment(&deployed)
+	out := deploymentValue(&deployed)
 	if deployed.Public {
 		out = out.With("path", value.String("/_tenant/"+q.call.Tenant+"/_fabric/"+q.call.FabricName+"/_api/"+publicPrefix+"/"+deployed.Name))
 	}
@@ -118,8 +118,8 @@ func activationMembers(result value.Value, active *functions.Deployment, before 
 	return append([]value.Member{member("result", result)}, warningsMember(warnings)...)
 }
 
-// namesIn reads an array of names; nil when it is not given.
-func namesIn(f *fields, name string) []string {
+// readNames reads an array of names. It returns nil if the member is absent.
+func readNames(f *fields, name string) []string {
 	list, given := f.find(name, value.KindArray)
 	if !given {
 		return nil
@@ -139,7 +139,7 @@ func (q *request) getDeployment() error {
 	if err != nil {
 		return err
 	}
-	out := deployment(&f).With("code", value.String(code.Text())).With("versions", each(versions, deployment))
+	out := deploymentValue(&f).With("code", value.String(code.Text())).With("versions", each(versions, deploymentValue))
 	if code.SourceMap != "" {
 		out = out.With("sourceMap", value.String(code.SourceMap))
 	}
@@ -182,7 +182,7 @@ func (q *request) rollBackFunction() error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, activationMembers(deployment(&active), &active, backlog)...)
+	return q.ok(http.StatusOK, activationMembers(deploymentValue(&active), &active, backlog)...)
 }
 
 const maxLogLines = 1000

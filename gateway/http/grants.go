@@ -10,8 +10,8 @@ import (
 // These handlers serve /user/NAME/... and /key/ID/...: the attributes of a user or API key, and its access level (roles.Level) for each resource.
 // Clients written for other databases set permissions this way instead of with roles.
 
-// subject reads the resource that the path names after /database. Drivers of AQL databases put a collection directly after its database.
-func (q *request) subject() roles.Subject {
+// grantResource reads the resource that the path names after /database. Drivers of AQL databases put a collection directly after its database.
+func (q *request) grantResource() roles.Subject {
 	s := roles.Subject{Fabric: q.path.at(3), Kind: q.path.at(4), Name: q.path.at(5)}
 	if q.path.n == 5 && !roles.HasLevels(s.Kind) {
 		s.Kind, s.Name = roles.KindCollection, s.Kind
@@ -19,7 +19,7 @@ func (q *request) subject() roles.Subject {
 	return s
 }
 
-// levelName is the name of a subject in a reply.
+// levelName returns the name under which a reply lists the access level of a resource.
 func levelName(s roles.Subject) string {
 	switch s.Kind {
 	case "":
@@ -30,19 +30,20 @@ func levelName(s roles.Subject) string {
 	return s.Fabric + "/" + s.Name
 }
 
-func levelsOf(list []roles.NamedLevel, full bool) value.Value {
+// levelsValue maps names to access levels. With full, each entry also has the levels of its collections.
+func levelsValue(list []roles.NamedLevel, full bool) value.Value {
 	out := make([]value.Member, len(list))
 	for i, l := range list {
 		out[i] = str(l.Name, string(l.Level))
 		if full {
-			out[i] = member(l.Name, value.Object(str("permission", string(l.Level)), member("collections", levelsOf(l.Collections, false))))
+			out[i] = member(l.Name, value.Object(str("permission", string(l.Level)), member("collections", levelsValue(l.Collections, false))))
 		}
 	}
 	return value.Object(out...)
 }
 
-// fabricLevels answers GET /user/NAME/database.
-func (q *request) fabricLevels() error {
+// listFabricLevels answers GET /user/NAME/database.
+func (q *request) listFabricLevels() error {
 	full, err := q.query.flag("full", false)
 	if err != nil {
 		return err
@@ -51,22 +52,22 @@ func (q *request) fabricLevels() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, levelsOf(all, full))
+	return q.result(http.StatusOK, levelsValue(all, full))
 }
 
-// level answers GET /user/NAME/database/FABRIC and the paths below it. Without a name it lists the resources of a kind.
-func (q *request) level() error {
+// getLevel answers GET /user/NAME/database/FABRIC and the paths below it. Without a name it lists the resources of a kind.
+func (q *request) getLevel() error {
 	full, err := q.query.flag("full", false)
 	if err != nil {
 		return err
 	}
-	subject := q.subject()
+	subject := q.grantResource()
 	if subject.Kind != "" && subject.Name == "" {
 		all, err := roles.Of(q.server.service).Levels(q.ctx, &q.call, q.holder(), subject, full)
 		if err != nil {
 			return err
 		}
-		return q.result(http.StatusOK, levelsOf(all, false))
+		return q.result(http.StatusOK, levelsValue(all, false))
 	}
 	l, err := roles.Of(q.server.service).Level(q.ctx, &q.call, q.holder(), subject)
 	if err != nil {
@@ -75,8 +76,8 @@ func (q *request) level() error {
 	return q.result(http.StatusOK, value.String(string(l)))
 }
 
-// grant reads the level of a body.
-func (q *request) grant() (roles.Level, error) {
+// readGrant reads the access level from the request's body.
+func (q *request) readGrant() (roles.Level, error) {
 	body, err := q.json()
 	if err != nil {
 		return "", err
@@ -88,11 +89,11 @@ func (q *request) grant() (roles.Level, error) {
 
 // setLevel answers PUT /user/NAME/database/FABRIC and what is below it.
 func (q *request) setLevel() error {
-	l, err := q.grant()
+	l, err := q.readGrant()
 	if err != nil {
 		return err
 	}
-	subject := q.subject()
+	subject := q.grantResource()
 	if err := roles.Of(q.server.service).SetLevel(q.ctx, &q.call, q.holder(), subject, l); err != nil {
 		return err
 	}
@@ -102,14 +103,14 @@ func (q *request) setLevel() error {
 
 // clearLevel answers DELETE /user/NAME/database/FABRIC and what is below it.
 func (q *request) clearLevel() error {
-	if err := roles.Of(q.server.service).SetLevel(q.ctx, &q.call, q.holder(), q.subject(), ""); err != nil {
+	if err := roles.Of(q.server.service).SetLevel(q.ctx, &q.call, q.holder(), q.grantResource(), ""); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted)
 }
 
-// billing answers GET /user/NAME/billing.
-func (q *request) billing() error {
+// getBilling answers GET /user/NAME/billing.
+func (q *request) getBilling() error {
 	l, err := roles.Of(q.server.service).Billing(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
@@ -119,7 +120,7 @@ func (q *request) billing() error {
 
 // setBilling answers PUT /user/NAME/billing.
 func (q *request) setBilling() error {
-	l, err := q.grant()
+	l, err := q.readGrant()
 	if err != nil {
 		return err
 	}
@@ -137,8 +138,8 @@ func (q *request) clearBilling() error {
 	return q.ok(http.StatusAccepted)
 }
 
-// attributes answers GET /user/NAME/attributes.
-func (q *request) attributes() error {
+// getAttributes answers GET /user/NAME/attributes.
+func (q *request) getAttributes() error {
 	all, err := roles.Of(q.server.service).Attributes(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
@@ -162,7 +163,7 @@ func (q *request) setAttributes() error {
 // allAttributes stands for every attribute in DELETE /user/NAME/attributes/ATTRIBUTE.
 const allAttributes = "truncate"
 
-// removeAttribute answers DELETE /user/NAME/attributes/ATTRIBUTE, also for one that is not there.
+// removeAttribute answers DELETE /user/NAME/attributes/ATTRIBUTE. It succeeds even if the attribute does not exist.
 func (q *request) removeAttribute() error {
 	var err error
 	if name := q.path.at(3); name != allAttributes {

@@ -14,13 +14,13 @@ import (
 // fileOptions are the parameters that say how a file is read.
 type fileOptions struct {
 	rowfile.Options
-	name        string
-	emptyValues string // keep, null or omit
-	given       string // the name of any one file parameter that the request sets
+	name         string
+	emptyValues  string // keep, null or omit
+	anyParameter string // the name of any one file parameter that the request sets
 }
 
-// parameterOf spells an option of package rowfile as a query parameter.
-func parameterOf(option string) string {
+// queryParameterName spells an option of package rowfile as a query parameter.
+func queryParameterName(option string) string {
 	if option == "key" {
 		return "primaryKey"
 	}
@@ -49,8 +49,8 @@ func (s query) checkOptionSpelling() error {
 // maxIgnoredParameters bounds the warnings about a query string.
 const maxIgnoredParameters = 10
 
-// ignoredParameters names the parameters that the operation does not have, and a repeated null. Refusing them would break programs that send them.
-func (r *importRun) ignoredParameters() (warnings []string) {
+// ignoredParameterWarnings warns of unknown query parameters, and of a repeated "null" parameter. Refusing them would break programs that send them.
+func (r *importRun) ignoredParameterWarnings() (warnings []string) {
 	known, _ := r.q.operation.Parameters() // tests parse all operations
 	for pair := range strings.SplitSeq(string(r.q.query), "&") {
 		name, text, _ := strings.Cut(pair, "=")
@@ -72,7 +72,7 @@ func (s query) fileOptions() (o fileOptions, err error) {
 	get := func(parameter string) string {
 		text := s.get(parameter)
 		if text != "" {
-			o.given = parameter
+			o.anyParameter = parameter
 		}
 		return text
 	}
@@ -81,19 +81,19 @@ func (s query) fileOptions() (o fileOptions, err error) {
 		return o, api.Fail(api.BadParameter, "emptyValues=%s: want keep, null or omit", quote(o.emptyValues))
 	}
 	options, err := rowfile.ParseOptions(func(option string) (string, bool) {
-		parameter := parameterOf(option)
+		parameter := queryParameterName(option)
 		if parameter == "primaryKey" || parameter == "fromPrefix" || parameter == "toPrefix" { // the service applies these to rows of every format
 			return "", false
 		}
 		text := get(parameter)
 		if parameter == "null" && slices.Contains(strings.Split(string(s), "&"), "null=") { // empty fields are null
-			o.given = parameter
+			o.anyParameter = parameter
 			return text, true
 		}
 		return text, text != ""
 	})
 	if err != nil {
-		return o, api.Fail(api.BadParameter, "%s", rowfile.Respell(err.Error(), parameterOf))
+		return o, api.Fail(api.BadParameter, "%s", rowfile.Respell(err.Error(), queryParameterName))
 	}
 	o.Options = options
 	return o, nil
@@ -101,13 +101,13 @@ func (s query) fileOptions() (o fileOptions, err error) {
 
 // fileRows are the rows that package rowfile reads from an uploaded file.
 type fileRows struct {
-	file        *uploadedFile
-	reader      *rowfile.Reader
-	limits      value.Limits
-	emptyValues string
-	prefixed    []string // the fields among _from and _to that hold bare keys and get a prefix
-	primaryKey  string
-	lostKeyLine int // the first line whose _key is replaced by its primaryKey member; 0 if none
+	file           *uploadedFile
+	reader         *rowfile.Reader
+	limits         value.Limits
+	emptyValues    string
+	prefixedFields []string // the fields among _from and _to that hold bare keys and get a prefix
+	primaryKey     string
+	lostKeyLine    int // the first line whose _key is replaced by its primaryKey member; 0 if none
 }
 
 // openFile receives the whole body first, so that column types are inferred
@@ -126,13 +126,13 @@ func (q *request) openFile(o fileOptions) (*fileRows, error) {
 	reader, err := rowfile.Open(rowfile.Input{Name: o.name, At: file, Size: file.size, TempDir: q.server.spools.Path}, o.Options)
 	if err != nil {
 		file.close()
-		return nil, file.explain(err)
+		return nil, file.replyError(err)
 	}
 	rows := &fileRows{file: file, reader: reader, limits: value.Limits{Bytes: int(limits.BodyBytes)}, emptyValues: o.emptyValues}
 	rows.primaryKey = q.query.get("primaryKey")
 	for _, end := range []string{"from", "to"} {
 		if q.query.get(end+"Prefix") != "" {
-			rows.prefixed = append(rows.prefixed, "_"+end)
+			rows.prefixedFields = append(rows.prefixedFields, "_"+end)
 		}
 	}
 	return rows, nil
@@ -152,18 +152,18 @@ func (s *fileRows) next() (importRow, error) {
 	case err == io.EOF:
 		return importRow{}, err
 	case err != nil:
-		return importRow{}, s.file.explain(err)
+		return importRow{}, s.file.replyError(err)
 	}
 	row := importRow{line: read.Line, size: len(read.Document)}
 	if read.Err != nil {
 		row.err = api.Fail(api.BadDocument, "")
-		row.err.Message = rowfile.Respell(read.Err.Error(), parameterOf)
+		row.err.Message = rowfile.Respell(read.Err.Error(), queryParameterName)
 	} else if row.document, err = value.Parse(read.Document, s.limits); err != nil {
 		row.err = api.AsError(err)
 	} else if s.emptyValues == "null" || s.emptyValues == "omit" {
 		row.document = withoutEmptyValues(row.document, s.emptyValues == "omit")
 	}
-	for _, end := range s.prefixed {
+	for _, end := range s.prefixedFields {
 		if key, _ := row.document.Get(end); key.Kind() == value.KindNumber { // a column of keys such as 1, 2, 3
 			row.document = row.document.With(end, value.String(key.Digits()))
 		}
@@ -205,7 +205,7 @@ func withoutEmptyValues(document value.Value, omit bool) value.Value {
 func (s *fileRows) summary() sourceSummary {
 	warnings := s.reader.Warnings()
 	for i := range warnings {
-		warnings[i] = rowfile.Respell(warnings[i], parameterOf)
+		warnings[i] = rowfile.Respell(warnings[i], queryParameterName)
 	}
 	if s.lostKeyLine > 0 {
 		warnings = append(warnings, fmt.Sprintf("line %d: primaryKey gives the keys, so the _key or _id of these rows is not stored; rename it to keep it", s.lostKeyLine))

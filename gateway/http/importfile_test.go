@@ -252,11 +252,11 @@ func TestImportIsAStream(t *testing.T) {
 
 func TestImportSpoolsLargeFiles(t *testing.T) {
 	t.Parallel()
-	w := limitedWorld(t, api.Limits{BodyBytes: 1 << 20, ImportBytes: spoolAbove + 1<<20})
+	w := limitedWorld(t, api.Limits{BodyBytes: 1 << 20, ImportBytes: maxInMemoryUploadBytes + 1<<20})
 	folder := t.TempDir()
 	w.server.spools = &spool.Folder{Path: folder}
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	body := "_key,zip,fill\n" + strings.Repeat("a,10115,"+strings.Repeat("x", spoolAbove/8)+"\n", 8) + "b,01067,x\n"
+	body := "_key,zip,fill\n" + strings.Repeat("a,10115,"+strings.Repeat("x", maxInMemoryUploadBytes/8)+"\n", 8) + "b,01067,x\n"
 	concurrent := onRead(func() {
 		_, second := w.upload("collection=c", strings.NewReader(body))
 		wantMembers(t, second, map[string]string{"errorMessage": "limits.import"})

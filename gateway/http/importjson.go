@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sniffBytes is how much of a body decides whether it is plain JSON.
+// sniffBytes is how much of a body is inspected to decide whether it is plain JSON.
 const sniffBytes = 64 << 10
 
 // openJSON reads a body whose documents need no conversion: JSON Lines, one
@@ -32,7 +32,7 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 		return nil, nil
 	}
 	if kind == "documents" || detect && !bytes.HasPrefix(text, []byte("[")) {
-		if detect && !isJSONLines(text, whole) || kind == "" && (isConverted(text) || needsDecoding(text)) {
+		if detect && !isJSONLines(text, whole) || kind == "" && (needsConversion(text) || needsDecoding(text)) {
 			return nil, nil
 		}
 		return newJSONLines(body, head, limits), nil
@@ -44,11 +44,11 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 	all := textinput.UTF8(head)
 	text = bytes.TrimSpace(all)
 	switch {
-	case kind == "" && hasNames(text, limits):
+	case kind == "" && hasHeaderRow(text, limits):
 		lines := newJSONLines(body, head, limits)
 		lines.table = true
 		return lines, nil
-	case detect && (!whole || isBracketedName(text)) || kind == "" && (isConverted(text[:min(sniffed, len(text))]) || needsDecoding(text)):
+	case detect && (!whole || isBracketedName(text)) || kind == "" && (needsConversion(text[:min(sniffed, len(text))]) || needsDecoding(text)):
 		return nil, nil
 	case !whole:
 		return nil, api.Fail(api.BodyTooLarge, "an array has at most %d bytes; send JSON Lines, or leave type out", limit)
@@ -65,7 +65,8 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 	return source, nil
 }
 
-// isJSONLines reports whether the beginning of a body is one JSON object a line, some of which may be broken.
+// isJSONLines reports whether the beginning of a body has one JSON object per line, some of which may be malformed. whole means
+// that text is the entire body.
 func isJSONLines(text []byte, whole bool) bool {
 	lines, objects := 0, 0
 	for line := range bytes.Lines(text) {
@@ -98,23 +99,23 @@ func isBracketedName(text []byte) bool {
 	return closed && len(bytes.TrimSpace(name)) > 0 && !bytes.ContainsAny(name, "{[\",\n") && !json.Valid(name)
 }
 
-// isConverted reports whether package rowfile would transform the documents at
+// needsConversion reports whether package rowfile would transform the documents at
 // the start of a JSON body, as it does with GeoJSON and MongoDB exports.
-func isConverted(head []byte) bool {
-	hasMarks := bytes.Contains(head, []byte(`"_id"`)) || bytes.Contains(head, []byte(`"$`))
-	isCollection := bytes.Contains(head, []byte(`"features"`)) && bytes.Contains(head, []byte(`"Feature`))
-	if !hasMarks && !isCollection {
+func needsConversion(head []byte) bool {
+	hasMongoFields := bytes.Contains(head, []byte(`"_id"`)) || bytes.Contains(head, []byte(`"$`))
+	isFeatureCollection := bytes.Contains(head, []byte(`"features"`)) && bytes.Contains(head, []byte(`"Feature`))
+	if !hasMongoFields && !isFeatureCollection {
 		return false
 	}
 	reader, err := rowfile.Open(rowfile.Input{Stream: bytes.NewReader(head)}, rowfile.Options{})
 	if err != nil {
-		return isCollection
+		return isFeatureCollection
 	}
 	defer func() { _ = reader.Close() }() // it holds only memory
 	for rest := head; ; {
 		row, err := reader.Next()
 		if err != nil {
-			return isCollection && len(rest) == len(head) // the first feature is longer than the head
+			return isFeatureCollection && len(rest) == len(head) // the first feature is longer than the head
 		}
 		if row.Err != nil {
 			continue
@@ -127,8 +128,8 @@ func isConverted(head []byte) bool {
 	}
 }
 
-// hasNames reports whether a text is a table: a line with the names of members, and below it lines with their values, all of them arrays.
-func hasNames(text []byte, limits value.Limits) bool {
+// hasHeaderRow reports whether a text is a table: a line with the names of members, and below it lines with their values, all of them arrays.
+func hasHeaderRow(text []byte, limits value.Limits) bool {
 	line, _, more := bytes.Cut(text, []byte{'\n'})
 	if !more {
 		return false
@@ -145,17 +146,17 @@ func hasNames(text []byte, limits value.Limits) bool {
 	return true
 }
 
-// jsonLines reads one value a line. A line that is not JSON fails as a row by itself.
+// jsonLines reads one value per line. A line that is not JSON fails only its own row.
 type jsonLines struct {
-	in     *bufio.Reader
-	limits value.Limits
-	table  bool          // the first line has the names of the members
-	names  []value.Value // of a table
-	line   int
-	blank  int // blank lines since the last row
-	empty  int // blank lines to report in the summary
-	// anyObject means that some line has begun with a brace.
-	anyObject bool
+	in                *bufio.Reader
+	limits            value.Limits
+	table             bool          // the first line has the names of the members
+	names             []value.Value // of a table
+	line              int
+	pendingBlankLines int // blank lines since the last row
+	blankLines        int // blank lines to report in the summary
+	// sawObject means that some line has begun with a brace.
+	sawObject bool
 }
 
 func newJSONLines(body io.Reader, head []byte, limits value.Limits) *jsonLines {
@@ -169,7 +170,7 @@ func (s *jsonLines) next() (importRow, error) {
 	for {
 		text, err := s.readLine()
 		if errors.Is(err, io.EOF) && !s.table { // the blank lines around a table do not count
-			s.empty, s.blank = s.empty+s.blank, 0
+			s.blankLines, s.pendingBlankLines = s.blankLines+s.pendingBlankLines, 0
 		}
 		if err != nil {
 			return importRow{}, err
@@ -177,17 +178,17 @@ func (s *jsonLines) next() (importRow, error) {
 		s.line++
 		row := importRow{line: s.line, size: len(text)}
 		if text = bytes.TrimSpace(text); len(text) == 0 {
-			s.blank++
+			s.pendingBlankLines++
 			continue
 		}
-		s.anyObject = s.anyObject || text[0] == '{'
+		s.sawObject = s.sawObject || text[0] == '{'
 		row.text = text
 		row.document, err = value.Parse(text, s.limits)
 		if s.table && s.names == nil {
-			s.names, s.blank = row.document.Items(), 0
+			s.names, s.pendingBlankLines = row.document.Items(), 0
 			continue
 		}
-		s.empty, s.blank = s.empty+s.blank, 0
+		s.blankLines, s.pendingBlankLines = s.blankLines+s.pendingBlankLines, 0
 		if err == nil && s.table {
 			row.document, err = documentOfRow(s.names, row.document)
 		}
@@ -218,7 +219,7 @@ func (s *jsonLines) readLine() ([]byte, error) {
 }
 
 func (s *jsonLines) summary() sourceSummary {
-	return sourceSummary{detected: rowfile.Detected{Format: rowfile.JSONL}, empty: s.empty}
+	return sourceSummary{detected: rowfile.Detected{Format: rowfile.JSONL}, empty: s.blankLines}
 }
 
 // documentOfRow converts a line of a table to a document.

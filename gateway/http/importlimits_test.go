@@ -97,7 +97,7 @@ func TestImportsThatNeedMuchMemoryTakeTurns(t *testing.T) {
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		slots, body := &w.server.decoders, zipOf("a.csv", "n\n1\n", zip.Deflate)
 		take := func(tenant string) {
-			if err := slots.take(t.Context(), tenant); err != nil {
+			if err := slots.acquire(t.Context(), tenant); err != nil {
 				t.Fatal(err)
 			}
 		}

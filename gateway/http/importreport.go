@@ -26,10 +26,10 @@ type importReport struct {
 	rows, parsed, lastLine            int
 	created, updated, ignored, errors int
 	undecidedRows                     int        // failed rows that a retry may still write
-	undecided                         *api.Error // the error of the first such row
-	numbers                           [][2]int   // error number and count
+	undecidedErr                      *api.Error // the error of the first such row
+	errorCounts                       [][2]int   // error number and count
 	details                           []string
-	badRows                           []importRow // by line
+	badRows                           []importRow // sorted by line
 	preview                           []value.Value
 }
 
@@ -60,10 +60,10 @@ func (r *importReport) add(batch []importRow, parsed []*importRow, outcomes *api
 
 func (r *importReport) addBadRow(row importRow, unit string, number int) {
 	r.errors++
-	r.numbers = tally(r.numbers, row.err.Num)
+	r.errorCounts = tally(r.errorCounts, row.err.Num)
 	if row.err.Undecided() {
 		r.undecidedRows++
-		r.undecided = cmp.Or(r.undecided, row.err)
+		r.undecidedErr = cmp.Or(r.undecidedErr, row.err)
 	}
 	if r.withDetails && len(r.details) < maxImportDetails {
 		r.details = append(r.details, fmt.Sprintf("%s %d: %s", unit, number, row.err.Message))

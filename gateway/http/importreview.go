@@ -6,19 +6,19 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// reviewedRows gives plain JSON the warnings that package rowfile gives the same file.
+// reviewedRows wraps a source of plain JSON, and collects the warnings that package rowfile would report for the same file.
 type reviewedRows struct {
 	rowSource
-	review   *rowfile.Review
-	warnings []string
-	rows     int
-	atEnd    string // the warning that is due if no further row comes
+	review     *rowfile.Review
+	warnings   []string
+	rows       int
+	eofWarning string // reported if no further row follows
 }
 
 func newReviewedRows(source rowSource, fields []string) *reviewedRows {
-	s := &reviewedRows{rowSource: source, atEnd: rowfile.NoRowsWarning}
+	s := &reviewedRows{rowSource: source, eofWarning: rowfile.NoRowsWarning}
 	s.review = rowfile.NewReview(rowfile.JSON, fields, func(warning string) {
-		s.warnings = append(s.warnings, rowfile.Respell(warning, parameterOf))
+		s.warnings = append(s.warnings, rowfile.Respell(warning, queryParameterName))
 	})
 	return s
 }
@@ -26,18 +26,18 @@ func newReviewedRows(source rowSource, fields []string) *reviewedRows {
 func (s *reviewedRows) next() (importRow, error) {
 	row, err := s.rowSource.next()
 	if err == nil {
-		s.rows, s.atEnd = s.rows+1, ""
+		s.rows, s.eofWarning = s.rows+1, ""
 	}
 	switch {
 	case err == io.EOF:
-		if s.atEnd != "" {
-			s.warnings, s.atEnd = append(s.warnings, s.atEnd), ""
+		if s.eofWarning != "" {
+			s.warnings, s.eofWarning = append(s.warnings, s.eofWarning), ""
 		}
 		s.review.End()
 	case err == nil && row.err == nil && len(row.text) > 0 && row.text[0] == '{':
 		s.review.AddRaw(row.text[:min(row.size, len(row.text))], row.line)
 		if _, isLines := s.rowSource.(*jsonLines); isLines && s.rows == 1 {
-			s.atEnd = rowfile.WrapperWarning(row.text)
+			s.eofWarning = rowfile.WrapperWarning(row.text)
 		}
 	}
 	row.text = nil // a pending row must not keep a long line in memory

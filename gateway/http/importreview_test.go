@@ -57,7 +57,7 @@ func TestLargeParquetFilesTakeTurns(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		slots := &w.server.decoders
-		if slots.take(t.Context(), "other") != nil || slots.takeLarge(t.Context()) != nil {
+		if slots.acquire(t.Context(), "other") != nil || slots.acquireLarge(t.Context()) != nil {
 			t.Fatal("no slot")
 		}
 		const large = smallDecoderBytes / 100

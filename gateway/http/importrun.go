@@ -16,8 +16,8 @@ import (
 const (
 	importBatchRows  = 5000
 	importBatchBytes = 4 << 20
-	// importBatchTime is the default deadline of each batch of a file. It is long, so that a brief overload does not fail a long upload.
-	importBatchTime = time.Minute
+	// importBatchTimeout is the default deadline of each batch of a file. It is long, so that a brief overload does not fail a long upload.
+	importBatchTimeout = time.Minute
 )
 
 // importRow is a row of the body: its document, or why it has none.
@@ -34,7 +34,7 @@ type rowSource interface {
 	summary() sourceSummary
 }
 
-// sourceSummary is what a source has found out so far.
+// sourceSummary describes the input that a rowSource has read so far.
 type sourceSummary struct {
 	detected rowfile.Detected
 	warnings []string
@@ -43,14 +43,14 @@ type sourceSummary struct {
 
 // importRun is one request to POST /import.
 type importRun struct {
-	q       *request
-	request api.ImportRequest // of the next batch
-	dryRun  bool
-	stop    bool // stop at the first batch with a bad row
-	source  rowSource
-	pending []importRow // read and not written yet
-	ended   bool        // the source has no more rows
-	report  importReport
+	q           *request
+	request     api.ImportRequest // of the next batch
+	dryRun      bool
+	stopOnError bool // stop at the first batch with a bad row
+	source      rowSource
+	pending     []importRow // read and not written yet
+	exhausted   bool        // the source has no more rows
+	report      importReport
 }
 
 // importLines answers POST /import?collection=, whose body is JSON or a file of any format that package rowfile reads.
@@ -66,8 +66,8 @@ func (q *request) importLines() error {
 		return err
 	case kind != "" && kind != "auto" && kind != "documents" && kind != "list" && kind != "array":
 		return api.Fail(api.BadParameter, "type=%s: want auto, documents or list", quote(kind))
-	case kind != "" && kind != "auto" && options.given != "":
-		return api.Fail(api.BadParameter, "type=%s takes JSON as it is written, and %s is for files; leave one of them out", kind, options.given)
+	case kind != "" && kind != "auto" && options.anyParameter != "":
+		return api.Fail(api.BadParameter, "type=%s takes JSON as it is written, and %s is for files; leave one of them out", kind, options.anyParameter)
 	}
 	if err := api.CheckImport(q.server.service, &q.call, &run.request, run.dryRun); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (q *request) importLines() error {
 	if kind == "" && run.request.PrimaryKey == "_id" { // the caller chooses the keys, so a MongoDB export is not converted
 		kind = "auto"
 	}
-	if options.given == "" {
+	if options.anyParameter == "" {
 		if run.source, err = openJSON(q.bodyStream(), kind, q.server.service.Limits().BodyBytes); err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (q *request) importLines() error {
 	if err == nil {
 		err = run.failIfNoRowAccepted()
 	}
-	return run.answer(err)
+	return run.sendReport(err)
 }
 
 // writeFile closes the file before the reply, so that a slow client holds neither memory nor disk space.
@@ -113,7 +113,7 @@ func (q *request) newImportRun() (*importRun, error) {
 	run := &importRun{q: q, request: api.ImportRequest{Collection: q.query.get("collection"), OnDuplicate: q.query.get("onDuplicate"),
 		PrimaryKey: q.query.get("primaryKey"), FromPrefix: q.query.get("fromPrefix"), ToPrefix: q.query.get("toPrefix"), Writer: q.server.regions.importWriter(q)}}
 	onError := q.query.choice("onError")
-	if run.stop = onError == "stop"; !run.stop && onError != "" && onError != "skip" {
+	if run.stopOnError = onError == "stop"; !run.stopOnError && onError != "" && onError != "skip" {
 		return nil, api.Fail(api.BadParameter, "onError=%s: want skip or stop", quote(onError))
 	}
 	return run, q.query.flags(flagPlace{"overwrite", &run.request.Overwrite}, flagPlace{"complete", &run.request.Complete},
@@ -126,11 +126,11 @@ func (q *request) newImportRun() (*importRun, error) {
 func (r *importRun) writeAll() error {
 	limits := r.q.server.service.Limits()
 	repeatable := r.q.call.Idempotency != "" && r.q.transaction() == "" && !r.dryRun
-	if r.request.Complete || repeatable || !r.report.fromFile && !r.stop && !r.dryRun {
+	if r.request.Complete || repeatable || !r.report.fromFile && !r.stopOnError && !r.dryRun {
 		if err := r.read(limits.Items, limits.BodyBytes); err != nil {
 			return err
 		}
-		if r.ended {
+		if r.exhausted {
 			return cmp.Or(r.write(r.pending, r.report.fromFile), r.stopError())
 		}
 		if r.request.Complete {
@@ -157,17 +157,17 @@ func (r *importRun) writeAll() error {
 		clear(r.pending[:n])
 		r.pending = r.pending[n:]
 		switch {
-		case r.ended && len(r.pending) == 0:
+		case r.exhausted && len(r.pending) == 0:
 			return nil
-		case r.report.undecided != nil: // later rows with the same key must not overtake a row that a retry may still write
-			return r.report.undecided
+		case r.report.undecidedErr != nil: // later rows with the same key must not overtake a row that a retry may still write
+			return r.report.undecidedErr
 		}
 	}
 }
 
 // stopError is the error with which onError=stop ends the import, if there is one.
 func (r *importRun) stopError() error {
-	if r.stop && r.report.errors > 0 && !r.dryRun {
+	if r.stopOnError && r.report.errors > 0 && !r.dryRun {
 		return r.report.firstError()
 	}
 	return nil
@@ -202,7 +202,7 @@ func tooLargeForComplete(rows int, limits api.Limits) error {
 }
 
 // read adds to the pending rows until they exceed one of the bounds, or the source ends.
-func (r *importRun) read(rows int, bytes int64) error {
+func (r *importRun) read(maxRows int, bytes int64) error {
 	if r.report.fromFile {
 		if err := r.q.renewDeadline(true); err != nil {
 			return err
@@ -211,23 +211,23 @@ func (r *importRun) read(rows int, bytes int64) error {
 	for i := range r.pending {
 		bytes -= int64(r.pending[i].size)
 	}
-	for !r.ended && len(r.pending) <= rows && bytes >= 0 {
+	for !r.exhausted && len(r.pending) <= maxRows && bytes >= 0 {
 		row, err := r.source.next()
-		if r.ended = err == io.EOF; r.ended {
+		if r.exhausted = err == io.EOF; r.exhausted {
 			break
 		}
 		if err != nil {
 			return err
 		}
 		r.pending, bytes = append(r.pending, row), bytes-int64(row.size)
-		r.ended = row.err != nil && r.stop && !r.dryRun
+		r.exhausted = row.err != nil && r.stopOnError && !r.dryRun
 	}
 	return nil
 }
 
-// batchLength is how many of the rows make the next batch.
-func batchLength(pending []importRow, rows int) (n int) {
-	for bytes := 0; n < min(rows, len(pending)) && bytes < importBatchBytes; n++ {
+// batchLength returns the number of pending rows that go into the next batch.
+func batchLength(pending []importRow, maxRows int) (n int) {
+	for bytes := 0; n < min(maxRows, len(pending)) && bytes < importBatchBytes; n++ {
 		bytes += pending[n].size
 	}
 	return n
@@ -280,8 +280,8 @@ func (r *importRun) hasNoDocuments() bool {
 	return len(documents) == 0
 }
 
-// renewDeadline starts a new deadline for the next step of an import, and
-// rechecks the caller.
+// renewDeadline starts a new deadline for the next step of an import, and rechecks the caller's access. With longDeadline, the
+// default is importBatchTimeout.
 func (q *request) renewDeadline(longDeadline bool) error {
 	if err := q.hr.Context().Err(); err != nil {
 		return err
@@ -289,7 +289,7 @@ func (q *request) renewDeadline(longDeadline bool) error {
 	api.GiveWay(q.hr.Context(), &q.call)
 	q.cancel()
 	if longDeadline && q.header("Selvedge-Deadline") == "" {
-		q.ctx, q.cancel = q.defaultDeadline(importBatchTime)
+		q.ctx, q.cancel = q.defaultDeadline(importBatchTimeout)
 	} else if _, err := q.context(); err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func (r *importRun) isNotJSON() bool {
 		source = reviewed.rowSource
 	}
 	lines, ok := source.(*jsonLines)
-	return ok && !lines.table && !lines.anyObject
+	return ok && !lines.table && !lines.sawObject
 }
 
 // failIfNoRowAccepted fails a file import in which no row was accepted, because a
@@ -311,7 +311,7 @@ func (r *importRun) isNotJSON() bool {
 func (r *importRun) failIfNoRowAccepted() error {
 	report := &r.report
 	switch {
-	case r.dryRun || report.written()+report.ignored > 0 || report.undecided != nil:
+	case r.dryRun || report.written()+report.ignored > 0 || report.undecidedErr != nil:
 		return nil
 	case report.rows > 1 && report.parsed == 0 && r.isNotJSON():
 		return api.Fail(api.BadJSON, "no line is a JSON object; leave type out to have the format detected")
@@ -325,17 +325,17 @@ func (r *importRun) failIfNoRowAccepted() error {
 	return first
 }
 
-// answer replies with the report. An error includes the report too, unless that
+// sendReport replies with the report. An error includes the report too, unless that
 // is still empty.
-func (r *importRun) answer(err error) error {
+func (r *importRun) sendReport(err error) error {
 	q := r.q
 	source := r.source.summary()
-	source.warnings = append(source.warnings, r.ignoredParameters()...)
+	source.warnings = append(source.warnings, r.ignoredParameterWarnings()...)
 	if err == nil && r.request.Overwrite && !r.dryRun { // the first write clears Overwrite
 		source.warnings = append(source.warnings, "the collection was not emptied, because no row is valid; details=true lists the errors")
 	}
 	members := r.report.members(source, r.dryRun)
-	q.errorCounts(r.report.numbers)
+	q.errorCounts(r.report.errorCounts)
 	if err == nil && r.dryRun {
 		return q.plainOK(http.StatusOK, members)
 	}
@@ -346,7 +346,7 @@ func (r *importRun) answer(err error) error {
 	if r.report.fromFile || r.report.rows > 0 {
 		q.errorMembers = members
 	}
-	if r.report.written() > 0 || r.report.undecided != nil {
+	if r.report.written() > 0 || r.report.undecidedErr != nil {
 		e.Message += fmt.Sprintf("; the import stopped after line %d, and the %d rows that it wrote stay", r.report.lastLine, r.report.written())
 		if q.call.Idempotency == "" { // a client that retries automatically would write those rows twice
 			e.RetryAfter = 0

@@ -8,36 +8,36 @@ import (
 // A reader of zstd, zip, a workbook or Parquet can take hundreds of MiB for a small file, so only a few run at a time. One tenant
 // cannot take all slots.
 const (
-	decodersPerLocation = 3
-	decodersPerTenant   = 2
+	maxDecodersPerLocation = 3
+	maxDecodersPerTenant   = 2
 	// smallDecoderBytes is the memory that each reader of Parquet may take. One at a time may take more.
 	smallDecoderBytes = 64 << 20
 )
 
 // decoderSlots limits the concurrent readers of zstd, zip, workbooks and Parquet. The zero value is ready, and it is safe for concurrent use.
 type decoderSlots struct {
-	mu       sync.Mutex
-	total    int
-	byTenant map[string]int
-	large    bool          // one reader currently may take more than smallDecoderBytes
-	freed    chan struct{} // closed at the next release
+	mu         sync.Mutex
+	total      int
+	byTenant   map[string]int
+	largeInUse bool          // one reader currently may take more than smallDecoderBytes
+	freed      chan struct{} // closed at the next release
 }
 
-// take waits for a slot until ctx ends.
-func (s *decoderSlots) take(ctx context.Context, tenant string) error {
-	return awaitSlot(ctx, func() <-chan struct{} { return s.try(tenant) })
+// acquire waits for a slot until ctx ends.
+func (s *decoderSlots) acquire(ctx context.Context, tenant string) error {
+	return awaitSlot(ctx, func() <-chan struct{} { return s.tryAcquire(tenant) })
 }
 
-// takeLarge waits until the holder of a slot may take more than smallDecoderBytes. From then on it waits for no other reader, so there is
+// acquireLarge waits until the holder of a slot may take more than smallDecoderBytes. From then on it waits for no other reader, so there is
 // no deadlock.
-func (s *decoderSlots) takeLarge(ctx context.Context) error {
+func (s *decoderSlots) acquireLarge(ctx context.Context) error {
 	return awaitSlot(ctx, func() <-chan struct{} {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.large {
+		if s.largeInUse {
 			return s.freed
 		}
-		s.large = true
+		s.largeInUse = true
 		return nil
 	})
 }
@@ -56,15 +56,15 @@ func awaitSlot(ctx context.Context, try func() <-chan struct{}) error {
 	}
 }
 
-// try takes a slot and returns nil. If none is free, it returns a channel that
+// tryAcquire takes a slot and returns nil. If none is free, it returns a channel that
 // is closed at the next release.
-func (s *decoderSlots) try(tenant string) <-chan struct{} {
+func (s *decoderSlots) tryAcquire(tenant string) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byTenant == nil {
 		s.byTenant, s.freed = map[string]int{}, make(chan struct{})
 	}
-	if s.total == decodersPerLocation || s.byTenant[tenant] == decodersPerTenant {
+	if s.total == maxDecodersPerLocation || s.byTenant[tenant] == maxDecodersPerTenant {
 		return s.freed
 	}
 	s.total++
@@ -72,10 +72,11 @@ func (s *decoderSlots) try(tenant string) <-chan struct{} {
 	return nil
 }
 
+// release frees a slot. large means that its holder has also succeeded in acquireLarge.
 func (s *decoderSlots) release(tenant string, large bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.large = s.large && !large
+	s.largeInUse = s.largeInUse && !large
 	s.total--
 	if s.byTenant[tenant]--; s.byTenant[tenant] == 0 {
 		delete(s.byTenant, tenant)

@@ -23,8 +23,8 @@ func latencyBucket(duration time.Duration) int {
 	return min(8*power+int(us>>power), latencyBuckets-1)
 }
 
-// latencyEnd is the upper bound of a bucket.
-func latencyEnd(bucket int) time.Duration {
+// bucketUpperBound is the upper bound of a bucket.
+func bucketUpperBound(bucket int) time.Duration {
 	if bucket < 16 {
 		return time.Duration(bucket+1) * time.Microsecond
 	}
@@ -67,8 +67,8 @@ func (c *Counters) Percentile(before *Counters, quantile float64) (time.Duration
 	wanted := max(uint64(quantile*float64(total)+0.5), 1)
 	for i, seen := 0, uint64(0); i < latencyBuckets; i++ {
 		if seen += c.latency[i] - before.latency[i]; seen >= wanted {
-			return latencyEnd(i), true
+			return bucketUpperBound(i), true
 		}
 	}
-	return latencyEnd(latencyBuckets - 1), true
+	return bucketUpperBound(latencyBuckets - 1), true
 }

@@ -10,7 +10,7 @@ import (
 
 // followQuery answers GET and POST /live with server-sent events: first the whole result of the query, then its changes.
 func (q *request) followQuery() error {
-	f, end, err := q.liveQuery()
+	f, end, err := q.openLiveQuery()
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func appendResult(dst []byte, m *api.LiveMessage) []byte {
 
 // followQueryBySocket answers the WebSocket at /_ws/live.
 func (q *request) followQueryBySocket() error {
-	f, end, err := q.liveQuery()
+	f, end, err := q.openLiveQuery()
 	if err != nil {
 		return err
 	}
@@ -51,8 +51,8 @@ func (q *request) followQueryBySocket() error {
 	})
 }
 
-// liveQuery opens the query in the body, or else the one in the URL.
-func (q *request) liveQuery() (*follower[api.LiveMessage], context.CancelFunc, error) {
+// openLiveQuery opens the query in the body, or else the one in the URL.
+func (q *request) openLiveQuery() (*follower[api.LiveMessage], context.CancelFunc, error) {
 	var body value.Value
 	if q.hr.Method == "POST" {
 		var err error

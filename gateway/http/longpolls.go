@@ -30,7 +30,7 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 		return verb(ctx, 0)
 	}
 	if visit := q.api.Visit; visit != nil {
-		defer context.AfterFunc(visit.Linger(), cancel)()
+		defer context.AfterFunc(visit.MarkLongLived(), cancel)()
 	}
 	var refusal error
 	var watcher sync.WaitGroup

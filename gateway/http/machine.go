@@ -58,11 +58,11 @@ func (q *request) getAvailability() error {
 
 func (q *request) getRole() error { return q.ok(http.StatusOK, str("role", "SINGLE")) }
 
-func (q *request) listDatacenters() error { return q.plain(http.StatusOK, q.datacenters()) }
+func (q *request) listDatacenters() error { return q.plain(http.StatusOK, q.datacentersValue()) }
 
 func (q *request) getLocalDatacenter() error {
 	l := q.server.service.Local()
-	return q.plain(http.StatusOK, q.datacenter(&l))
+	return q.plain(http.StatusOK, q.datacenterValue(&l))
 }
 
 func (q *request) getDatacenter() error {
@@ -70,7 +70,7 @@ func (q *request) getDatacenter() error {
 	if err != nil {
 		return err
 	}
-	return q.plain(http.StatusOK, q.datacenter(&l))
+	return q.plain(http.StatusOK, q.datacenterValue(&l))
 }
 
 func (q *request) getTenantDatacenters() error {
@@ -82,21 +82,21 @@ func (q *request) getTenantDatacenters() error {
 	} else if tenant != q.call.Tenant {
 		return api.Fail(api.Forbidden, "the credential is of another tenant than %s", quote(tenant))
 	}
-	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.datacenters()))))
+	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.datacentersValue()))))
 }
 
 func (q *request) setSpotDatacenter() error {
 	return later("spot locations come with strong collections in a later version")
 }
 
-func (q *request) datacenters() value.Value {
-	return each(q.server.service.Locations(), q.datacenter)
+func (q *request) datacentersValue() value.Value {
+	return each(q.server.service.Locations(), q.datacenterValue)
 }
 
-// datacenter describes a location for clients written for another service, which call it a data centre.
+// datacenterValue describes a location for clients written for another service, which call it a data centre.
 // Their WebSockets connect to "api-" + tags.url, so tags.url is a host without that prefix and without a scheme.
 // api-127.0.0.1 is not a usable host, so a caller that connected to localhost gets that name in place of loopback addresses.
-func (q *request) datacenter(l *api.Location) value.Value {
+func (q *request) datacenterValue(l *api.Location) value.Value {
 	host := l.URL
 	if i := strings.Index(host, "://"); i >= 0 {
 		host = host[i+3:]
@@ -126,15 +126,15 @@ func (q *request) datacenter(l *api.Location) value.Value {
 
 func (q *request) getLive() error {
 	h := q.server.service.Health()
-	return q.health(&h, h.Live)
+	return q.sendHealth(&h, h.Live)
 }
 
 func (q *request) getReady() error {
 	h := q.server.service.Health()
-	return q.health(&h, h.Ready)
+	return q.sendHealth(&h, h.Ready)
 }
 
-func (q *request) health(h *api.Health, healthy bool) error {
+func (q *request) sendHealth(h *api.Health, healthy bool) error {
 	status := http.StatusOK
 	if !healthy {
 		status = http.StatusServiceUnavailable

@@ -154,7 +154,7 @@ func (p *party) mayDo(o *openapi.Operation, s *sample) bool {
 	if o.Tag == "streams" && right == operation.Write && p.part == "insert" { // publishing needs no right to read
 		return true
 	}
-	if !has(p.shop, right) || p.part != "" && !o.Partial {
+	if !has(p.shop, right) || p.part != "" && !o.FineGrainedAccess {
 		return false
 	}
 	return s.does == "" || p.part != "insert" && (p.part != "fixed" || s.does == "update")

@@ -33,7 +33,7 @@ func (m *readMatrix) provision(f *fabric.Fabric) {
 	})
 	m.good(202, "POST", base+"/document/members", `{"_key":"last"}`) // ends the feed of the parent
 	m.good(200, "GET", base+"/collection/orders/count", "")          // copies the definitions
-	defined, err := pipelinerunner.Defined(f)
+	defined, err := pipelinerunner.ListInherited(f)
 	for _, d := range defined {
 		program, bad := pipeline.Read(d.Text)
 		if bad != nil {

@@ -11,7 +11,7 @@ import (
 
 // getNearest answers GET /nearest.
 func (q *request) getNearest() error {
-	target, err := q.point()
+	target, err := q.readCoordinates()
 	if err != nil {
 		return err
 	}
@@ -26,8 +26,8 @@ func (q *request) getNearest() error {
 	}))
 }
 
-// point reads the caller's coordinates, or returns nil if the request has none.
-func (q *request) point() (*api.Point, error) {
+// readCoordinates reads the caller's coordinates, or returns nil if the request has none.
+func (q *request) readCoordinates() (*api.Point, error) {
 	latitude, longitude := q.query.get("latitude"), q.query.get("longitude")
 	if latitude == "" && longitude == "" {
 		return nil, nil

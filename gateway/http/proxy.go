@@ -25,7 +25,7 @@ var (
 	ErrBadBody    = errors.New("the body of the request could not be read")
 )
 
-// Proxy forwards the requests of a Front to another machine of the location, WebSockets and endless replies included.
+// Proxy forwards the requests of a Front to another machine of the location, including WebSockets and streamed replies.
 type Proxy struct {
 	transport *http.Transport
 	clock     env.Clock
@@ -71,7 +71,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 		}}
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	if hr.ProtoMajor > 1 {
-		w = streamWriter{w, p.clock}
+		w = stallTimeoutWriter{w, p.clock}
 	}
 	proxy.ServeHTTP(w, hr.WithContext(httptrace.WithClientTrace(hr.Context(), trace)))
 	if unframed != nil && control.Flush() == nil {
@@ -79,7 +79,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	}
 	switch bodyErr := body.end(); {
 	case err == nil:
-	case !connected.Load() || OnlyReads(hr):
+	case !connected.Load() || IsReadOnly(hr):
 		return errors.Join(ErrRepeatable, err)
 	case bodyErr != nil && !errors.Is(bodyErr, io.EOF):
 		return fmt.Errorf("%w: %w", ErrBadBody, bodyErr)
@@ -87,20 +87,20 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	return err
 }
 
-// OnlyReads reports whether a request has no effect and no body. A public function may write on GET.
-func OnlyReads(hr *http.Request) bool {
+// IsReadOnly reports whether a request has no effect and no body. A public function may write on GET.
+func IsReadOnly(hr *http.Request) bool {
 	var p path
 	return (hr.Method == http.MethodGet || hr.Method == http.MethodHead) && hr.ContentLength == 0 && hr.Header.Get("Upgrade") == "" &&
 		p.cut(hr.URL) == nil && p.at(0) != publicPrefix
 }
 
-// streamWriter cuts off an HTTP/2 client that stops reading. For HTTP/1.1, package listen does that.
-type streamWriter struct {
+// stallTimeoutWriter cuts off an HTTP/2 client that stops reading. For HTTP/1.1, package listen does that.
+type stallTimeoutWriter struct {
 	http.ResponseWriter
 	clock env.Clock
 }
 
-func (w streamWriter) Write(data []byte) (int, error) {
+func (w stallTimeoutWriter) Write(data []byte) (int, error) {
 	control := http.NewResponseController(w.ResponseWriter)
 	_ = control.SetWriteDeadline(deadlineIn(w.clock, stallTimeout)) // the write reports a closed stream
 	n, err := w.ResponseWriter.Write(data)
@@ -111,7 +111,7 @@ func (w streamWriter) Write(data []byte) (int, error) {
 }
 
 // Unwrap lets http.ResponseController flush the headers.
-func (w streamWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w stallTimeoutWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // proxiedBody gives each read of a body a deadline. The transport may still read when the handler has returned.
 type proxiedBody struct {

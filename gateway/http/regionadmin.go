@@ -22,21 +22,21 @@ func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error
 	}
 }
 
-func (q regionAdminRequest) describe(r *regional.Info) value.Value {
+func (q regionAdminRequest) regionValue(r *regional.Info) value.Value {
 	text := func(s *string) value.Value { return value.String(*s) }
 	return value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),
-		member("public", each(q.verbs.Public(r), text)), member("urls", each(q.verbs.URLs(r.Name), text)), member("member", value.Bool(r.Member)))
+		member("public", each(q.verbs.PublicFields(r), text)), member("urls", each(q.verbs.URLs(r.Name), text)), member("member", value.Bool(r.Member)))
 }
 
-func (q regionAdminRequest) show(status int, name string) error {
+func (q regionAdminRequest) sendRegion(status int, name string) error {
 	info, err := q.verbs.Get(name)
 	if err != nil {
 		return err
 	}
-	return q.result(status, q.describe(&info))
+	return q.result(status, q.regionValue(&info))
 }
 
-func (q regionAdminRequest) settings() (name string, _ regional.Change, err error) {
+func (q regionAdminRequest) readSettings() (name string, _ regional.Change, err error) {
 	var given struct {
 		regional.Change
 		Name string `json:"name"`
@@ -58,24 +58,24 @@ func (q regionAdminRequest) listRegions() error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("result", each(q.verbs.List(), q.describe)), member("placements", value.Lazy(placements)))
+	return q.ok(http.StatusOK, member("result", each(q.verbs.List(), q.regionValue)), member("placements", value.Lazy(placements)))
 }
 
-func (q regionAdminRequest) getRegion() error { return q.show(http.StatusOK, q.path.at(1)) }
+func (q regionAdminRequest) getRegion() error { return q.sendRegion(http.StatusOK, q.path.at(1)) }
 
 func (q regionAdminRequest) createRegion() error {
-	name, settings, err := q.settings()
+	name, settings, err := q.readSettings()
 	if err == nil {
 		err = q.verbs.Create(q.ctx, name, settings)
 	}
 	if err != nil {
 		return err
 	}
-	return q.show(http.StatusCreated, name)
+	return q.sendRegion(http.StatusCreated, name)
 }
 
 func (q regionAdminRequest) updateRegion() error {
-	name, change, err := q.settings()
+	name, change, err := q.readSettings()
 	if err != nil {
 		return err
 	}

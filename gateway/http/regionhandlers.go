@@ -14,29 +14,29 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/spread"
 )
 
-// spreadHandlers has, by operation, the handlers that split a request over the regions that store a collection's rows. A region is a child
-// fabric (database) that only some locations hold. Such a handler runs in the parent fabric, in place of the ordinary handler,
-// if the request names no region.
+// spreadHandlers maps operation ids to scatter-gather handlers, which split a request over the regions that store a
+// collection's rows. A region is a child fabric (database) that only some locations hold. Such a handler runs in the parent
+// fabric, in place of the ordinary handler, if the request names no region.
 var spreadHandlers = map[string]func(*request) error{
 	"insertDocument":       spreadWrite(api.OpInsert),
 	"insertDocuments":      spreadWrite(api.OpInsert),
 	"replaceDocuments":     spreadWrite(api.OpReplace),
 	"updateDocuments":      spreadWrite(api.OpUpdate),
 	"removeDocuments":      spreadWrite(api.OpRemove),
-	"readDocuments":        spreadBy((*spreadRequest).readDocuments),
-	"countDocuments":       spreadBy((*spreadRequest).countDocuments),
-	"getCollectionFigures": spreadBy((*spreadRequest).countDocuments),
-	"truncateCollection":   spreadBy((*spreadRequest).truncateCollection),
-	"exportCollection":     spreadBy((*spreadRequest).exportCollection),
-	"countKeyValues":       spreadBy((*spreadRequest).countKeyValues),
-	"truncateKeyValues":    spreadBy((*spreadRequest).truncateKeyValues),
-	"listKeysOfValues":     spreadBy((*spreadRequest).listKeysOfValues),
-	"getValues":            spreadBy((*spreadRequest).getValues),
-	"setValues":            spreadBy((*spreadRequest).setValues),
-	"removeValues":         spreadBy((*spreadRequest).removeValues),
-	"insertPoints":         spreadBy((*spreadRequest).insertPoints),
-	"publishMessage":       spreadBy((*spreadRequest).publishMessage),
-	"publishMessages":      spreadBy((*spreadRequest).publishMessages),
+	"readDocuments":        spreadHandler((*spreadRequest).readDocuments),
+	"countDocuments":       spreadHandler((*spreadRequest).countDocuments),
+	"getCollectionFigures": spreadHandler((*spreadRequest).countDocuments),
+	"truncateCollection":   spreadHandler((*spreadRequest).truncateCollection),
+	"exportCollection":     spreadHandler((*spreadRequest).exportCollection),
+	"countKeyValues":       spreadHandler((*spreadRequest).countKeyValues),
+	"truncateKeyValues":    spreadHandler((*spreadRequest).truncateKeyValues),
+	"listKeysOfValues":     spreadHandler((*spreadRequest).listKeysOfValues),
+	"getValues":            spreadHandler((*spreadRequest).getValues),
+	"setValues":            spreadHandler((*spreadRequest).setValues),
+	"removeValues":         spreadHandler((*spreadRequest).removeValues),
+	"insertPoints":         spreadHandler((*spreadRequest).insertPoints),
+	"publishMessage":       spreadHandler((*spreadRequest).publishMessage),
+	"publishMessages":      spreadHandler((*spreadRequest).publishMessages),
 	// These split each of their batches.
 	"importLines":     (*request).importLines,
 	"importRows":      (*request).importRows,
@@ -54,8 +54,8 @@ type spreadRequest struct {
 	template spread.Request // the client's request without its body
 }
 
-// spread prepares to split a request over regions. It returns nil if the request runs wholly in the parent fabric or in one region.
-func (r regionRelay) spread(q *request) *spreadRequest {
+// newSpreadRequest prepares to split a request over regions. It returns nil if the request runs wholly in the parent fabric or in one region.
+func (r regionRelay) newSpreadRequest(q *request) *spreadRequest {
 	if q.api.Placement == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (r regionRelay) spread(q *request) *spreadRequest {
 	if rows == nil {
 		return nil
 	}
-	rows.LeaveLevelsToRegions()
+	rows.DelegateWaitsToRegions()
 	s := &spreadRequest{q: q, rows: rows, template: spread.Request{Method: q.hr.Method, Query: q.hr.URL.Query()}}
 	if s.template.Method == http.MethodHead {
 		s.template.Method = http.MethodGet
@@ -72,9 +72,9 @@ func (r regionRelay) spread(q *request) *spreadRequest {
 	return s
 }
 
-func spreadBy(handle func(*spreadRequest) error) func(*request) error {
+func spreadHandler(handle func(*spreadRequest) error) func(*request) error {
 	return func(q *request) error {
-		if s := q.server.regions.spread(q); s != nil {
+		if s := q.server.regions.newSpreadRequest(q); s != nil {
 			return handle(s)
 		}
 		return q.operation.handle(q) // the collection has just been dropped
@@ -82,7 +82,7 @@ func spreadBy(handle func(*spreadRequest) error) func(*request) error {
 }
 
 func spreadWrite(op api.Op) func(*request) error {
-	return spreadBy(func(s *spreadRequest) error { return s.writeDocuments(op) })
+	return spreadHandler(func(s *spreadRequest) error { return s.writeDocuments(op) })
 }
 
 // send runs parts in their regions. Their replies are held in memory, so those of a read share the limit of one reply.
@@ -98,7 +98,7 @@ func (s *spreadRequest) send(ctx context.Context, parts []spread.Part) {
 			slots <- struct{}{}
 			running.Go(func() {
 				defer func() { <-slots }()
-				switch reply, err := q.server.regions.ask(ctx, q, p.Region, s.encode(&p.Request)); {
+				switch reply, err := q.server.regions.sendPart(ctx, q, p.Region, s.encode(&p.Request)); {
 				case err != nil:
 					p.Err = err
 				case q.operation.ReadOnly() && received.Add(int64(len(reply.Body))) > maxBytes:
@@ -119,18 +119,18 @@ func (s *spreadRequest) encode(r *spread.Request) *forwarding.Request {
 	if r.Path != "" { // a batch of an import
 		path = "/_tenant/" + url.PathEscape(q.call.Tenant) + "/_fabric/" + url.PathEscape(q.call.FabricName) + "/_api" + r.Path
 		if header.Get("Selvedge-Deadline") == "" {
-			header.Set("Selvedge-Deadline", importBatchTime.String())
+			header.Set("Selvedge-Deadline", importBatchTimeout.String())
 		}
 	}
 	if key := header.Get("Idempotency-Key"); key != "" && r.Batch > 0 {
 		header.Set("Idempotency-Key", fmt.Sprintf("%x-%d", sha256.Sum256([]byte(key)), r.Batch))
 	}
 	return &forwarding.Request{Method: r.Method, Target: path + "?" + r.Query.Encode(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
-		Header: header, Body: r.Body, ReadOnly: q.reads() || q.operation.ReadOnly()}
+		Header: header, Body: r.Body, ReadOnly: q.isReadMethod() || q.operation.ReadOnly()}
 }
 
-// checkCount applies the limit of a bulk request to all parts together.
-func checkCount(items, limit int) error {
+// checkItemCount applies the limit of a bulk request to all parts together.
+func checkItemCount(items, limit int) error {
 	if items > limit {
 		return api.Fail(api.BadParameter, "%d items: at most %d in one call", items, limit)
 	}

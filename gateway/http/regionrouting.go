@@ -40,8 +40,8 @@ func (a rowAddress) target(q *request) api.Target {
 	if o.ID == "listEdges" && q.query.get("direction") == "out" {
 		t.From = q.query.get("vertex")
 	}
-	if o.lease >= 0 && o.forwardable {
-		t.Lease = q.path.at(o.lease)
+	if o.leaseSegment >= 0 && o.forwardable {
+		t.Lease = q.path.at(o.leaseSegment)
 	} else if o.Transaction == operation.TxJoined {
 		t.Lease = q.api.Transaction
 	}
@@ -87,9 +87,9 @@ func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *fo
 	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
 }
 
-// ask runs a part of a request in a region, and adds the part's session token to that of the request. It may be called concurrently.
+// sendPart runs a part of a request in a region, and adds the part's session token to that of the request. It may be called concurrently.
 // Call it within api.WaitForClient, which frees the request's processor slot, because the part needs one of its own.
-func (r regionRelay) ask(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
+func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
 	if q.redeemed != "" {
 		signed := *part
 		signed.Header = http.Header(part.Header).Clone()
@@ -106,17 +106,17 @@ func (r regionRelay) ask(ctx context.Context, q *request, name string, part *for
 	return reply, nil
 }
 
-// withheld stands in logs for the path and the client of a request that may concern regional rows.
-const withheld = "(regional)"
+// redacted replaces, in logs, the path and the client address of a request that may concern regional rows.
+const redacted = "(regional)"
 
-// logged returns the path and the client of a request for a log.
+// logged returns the path and the client address of a request as they may appear in a log.
 func (r regionRelay) logged(q *request) (path, client string) {
 	p := q.path
 	if p.n == 0 { // it was answered before routing
 		_ = p.cut(q.hr.URL) // a malformed path still yields its tenant and fabric
 	}
-	if r.scopes.Private(&q.api, p.tenant, p.fabric) {
-		return withheld, withheld
+	if r.scopes.NeedsRedaction(&q.api, p.tenant, p.fabric) {
+		return redacted, redacted
 	}
 	return q.hr.URL.Path, q.hr.RemoteAddr
 }

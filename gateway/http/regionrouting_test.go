@@ -30,7 +30,7 @@ func TestAccessLogOmitsRegionalRequests(t *testing.T) {
 		{"GET", path, region.Header, "eu"}, {"GET", path, "Authorization", ""}, {"GET", path, "Selvedge-Deadline", "?"}, {"GET", path, asyncHeader, "?"}} {
 		log.Reset()
 		w.quiet(request[0], request[1], "", request[2:]...)
-		if strings.Contains(log.String(), "canary") || strings.Count(log.String(), withheld) != 2 {
+		if strings.Contains(log.String(), "canary") || strings.Count(log.String(), redacted) != 2 {
 			t.Errorf("%q: %s", request, &log)
 		}
 	}

@@ -78,8 +78,8 @@ func (q *request) removeRole() error {
 // holder is the user of /user/NAME/..., or the API key of /key/ID/... and /apikey/ID/...
 func (q *request) holder() api.Holder { return q.call.HolderOf(q.path.at(1), q.path.at(0) != "user") }
 
-// rolesOf answers GET /user/NAME/roles and GET /key/ID/roles.
-func (q *request) rolesOf() error {
+// getAssignedRoles answers GET /user/NAME/roles and GET /key/ID/roles.
+func (q *request) getAssignedRoles() error {
 	roles, unlimited, err := roles.Of(q.server.service).RolesOf(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
@@ -87,8 +87,8 @@ func (q *request) rolesOf() error {
 	return q.ok(http.StatusOK, member("result", textArray(roles)), member("unlimited", value.Bool(unlimited)))
 }
 
-// setRolesOf answers PUT /user/NAME/roles and PUT /key/ID/roles.
-func (q *request) setRolesOf() error {
+// setAssignedRoles answers PUT /user/NAME/roles and PUT /key/ID/roles.
+func (q *request) setAssignedRoles() error {
 	body, err := q.json()
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (q *request) setRolesOf() error {
 	if err := roles.Of(q.server.service).SetRoles(q.ctx, &q.call, q.holder(), names); err != nil {
 		return err
 	}
-	return q.rolesOf()
+	return q.getAssignedRoles()
 }
 
 // unrestrict answers DELETE /user/NAME/roles and DELETE /key/ID/roles.

@@ -28,13 +28,13 @@ func (q *request) listGuests() error {
 	return q.result(http.StatusOK, list)
 }
 
-// sayInRoom answers POST /streams/S/rooms/R: the body is a message to all in the room.
+// sayInRoom answers POST /streams/S/rooms/R: it broadcasts the body to all guests of the room.
 func (q *request) sayInRoom() error {
 	message, err := q.json()
 	if err != nil {
 		return err
 	}
-	if err := rooms.Of(q.server.service).Say(&q.call, q.path.at(1), q.path.at(3), "", message); err != nil {
+	if err := rooms.Of(q.server.service).Broadcast(&q.call, q.path.at(1), q.path.at(3), "", message); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted)
@@ -42,7 +42,7 @@ func (q *request) sayInRoom() error {
 
 // enterRoom answers the WebSocket at /streams/S/rooms/R/enter. The caller is in the room until it closes.
 func (q *request) enterRoom() error {
-	if err := q.wantsSocket(); err != nil {
+	if err := q.requireUpgrade(); err != nil {
 		return err
 	}
 	var data value.Value
@@ -121,12 +121,12 @@ func (q *request) handleRoomFrame(ctx context.Context, guest rooms.Guest, text [
 	verbs := rooms.Of(q.server.service)
 	return q.socketWrite(ctx, func(_ context.Context, r *api.Request) error {
 		if hasData {
-			if err := verbs.Change(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {
+			if err := verbs.SetGuestData(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {
 				return err
 			}
 		}
 		return r.DoNested(operation.Find("sayInRoom"), q.path.at(1), func() error {
-			return verbs.Say(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
+			return verbs.Broadcast(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
 		})
 	})
 }

@@ -13,26 +13,26 @@ import (
 // route is an operation with its handler.
 type route struct {
 	openapi.Operation
-	handle      func(*request) error
-	spread      func(*request) error // see spreadHandlers; nil for most
-	rows        rowAddress
-	override    *route                 // takes precedence if the request has the query parameter that its When names
-	resource    int                    // the segment that names the resource whose permission is checked; mostSegments if none
-	forwardable bool                   // another location can answer it
-	lease       int                    // the segment that names a cursor or transaction, or -1
-	answered    [classes]atomic.Uint64 // requests by class of status
+	handle       func(*request) error
+	spread       func(*request) error // see spreadHandlers; nil for most
+	rows         rowAddress
+	override     *route                 // takes precedence if the request has the query parameter that its When names
+	resource     int                    // the segment that names the resource whose permission is checked; mostSegments if none
+	forwardable  bool                   // another location can answer it
+	leaseSegment int                    // the segment that names a cursor or transaction, or -1
+	answered     [classes]atomic.Uint64 // requests by class of status
 }
 
 // node is a node in the tree of path segments.
 type node struct {
-	next      map[string]*node // by the segment
+	children  map[string]*node // by literal segment
 	parameter *node            // for any segment
 	routes    [methods]*route
 	reserved  bool   // its segment never matches a parameter
-	rest      *route // matches this path and longer ones that have no other route
+	catchAll  *route // matches this path and longer ones that have no other route
 }
 
-// routes finds the operation of a request. It is immutable.
+// routes is the routing table, which finds the operation of a request. It is immutable.
 type routes struct {
 	root node
 	all  []*route
@@ -47,7 +47,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 	r := &routes{byID: make(map[string]*route, len(operations))}
 	for i := range operations {
 		added := &route{Operation: operations[i], handle: handlers[operations[i].ID], resource: resourceSegment(&operations[i])}
-		added.forwardable, added.lease = added.Forwardable(), added.LeaseSegment()
+		added.forwardable, added.leaseSegment = added.Forwardable(), added.LeaseSegment()
 		added.spread, added.rows = spreadHandlers[added.ID], rowAddressOf(&added.Operation)
 		if added.handle == nil || added.Right == "" || r.byID[added.ID] != nil {
 			return nil, fmt.Errorf("http: operation %s has no handler, has no row in package operation, or is there twice", added.ID)
@@ -73,7 +73,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 		}
 	}
 	for name, canonical := range openapi.Synonyms() {
-		r.root.next[name] = r.root.next[canonical]
+		r.root.children[name] = r.root.children[canonical]
 	}
 	return r, nil
 }
@@ -96,7 +96,7 @@ func (r *routes) add(method, path string, added *route) error {
 	at.reserved = at.reserved || added.Reserved
 	slot := &at.routes[methodOf(method)]
 	if hasWildcard {
-		slot = &at.rest
+		slot = &at.catchAll
 	}
 	if existing := *slot; existing != nil && existing.When == "" && added.When != "" {
 		existing.override = added
@@ -115,19 +115,19 @@ func (n *node) child(segment string) *node {
 		}
 		return n.parameter
 	}
-	if n.next == nil {
-		n.next = map[string]*node{}
+	if n.children == nil {
+		n.children = map[string]*node{}
 	}
-	if n.next[segment] == nil {
-		n.next[segment] = &node{}
+	if n.children[segment] == nil {
+		n.children[segment] = &node{}
 	}
-	return n.next[segment]
+	return n.children[segment]
 }
 
 // find returns the operation for a path and a method. A literal segment takes precedence over a parameter.
 func (n *node) find(path []string, method int) *route {
 	for ; len(path) > 0; path = path[1:] {
-		next := n.next[path[0]]
+		next := n.children[path[0]]
 		if next != nil && n.parameter != nil && !next.reserved {
 			if r := next.find(path[1:], method); r != nil {
 				return r
@@ -148,28 +148,28 @@ func (n *node) find(path []string, method int) *route {
 	return n.routes[anyMethod]
 }
 
-// others handles a path that has no operation for the request's method. It
+// findAlternatives handles a path that has no operation for the request's method. It
 // collects the operations of other methods in byMethod, and returns the operation
 // that matches longer paths.
-func (n *node) others(path []string, byMethod *[methods]*route) (rest *route) {
+func (n *node) findAlternatives(path []string, byMethod *[methods]*route) (rest *route) {
 	if len(path) == 0 {
 		for i, r := range n.routes {
 			if r != nil {
 				byMethod[i] = r
 			}
 		}
-		return n.rest
+		return n.catchAll
 	}
-	if next := n.next[path[0]]; next != nil {
-		rest = next.others(path[1:], byMethod)
+	if next := n.children[path[0]]; next != nil {
+		rest = next.findAlternatives(path[1:], byMethod)
 	}
-	if n.parameter != nil && (n.next[path[0]] == nil || !n.next[path[0]].reserved) {
-		if r := n.parameter.others(path[1:], byMethod); rest == nil {
+	if n.parameter != nil && (n.children[path[0]] == nil || !n.children[path[0]].reserved) {
+		if r := n.parameter.findAlternatives(path[1:], byMethod); rest == nil {
 			rest = r
 		}
 	}
 	if rest == nil {
-		rest = n.rest
+		rest = n.catchAll
 	}
 	return rest
 }
@@ -183,7 +183,7 @@ func (r *routes) find(p *path, method string, params query) (found *route, allow
 		return found, "", false
 	}
 	var byMethod [methods]*route
-	rest := r.root.others(p.seg[:p.n], &byMethod)
+	rest := r.root.findAlternatives(p.seg[:p.n], &byMethod)
 	var names []string
 	for i, candidate := range byMethod {
 		if candidate != nil {

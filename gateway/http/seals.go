@@ -9,17 +9,17 @@ import (
 
 // getSeal answers with the state of an increasing field, whose value only rises until it is sealed.
 func (q *request) getSeal() error {
-	final, err := q.query.flag("wait", false)
+	waitForFinal, err := q.query.flag("wait", false)
 	if err != nil {
 		return err
 	}
-	state, err := q.server.service.SealStatus(q.ctx, &q.call, q.path.at(1), q.path.at(2), q.query.get("field"), final)
-	return q.increase(state, err)
+	state, err := q.server.service.SealStatus(q.ctx, &q.call, q.path.at(1), q.path.at(2), q.query.get("field"), waitForFinal)
+	return q.sendSealState(state, err)
 }
 
 // sealField closes an increasing field, so that its value cannot grow any more.
 func (q *request) sealField() error {
-	final, err := q.query.flag("wait", false)
+	waitForFinal, err := q.query.flag("wait", false)
 	if err != nil {
 		return err
 	}
@@ -32,14 +32,14 @@ func (q *request) sealField() error {
 	if f.err != nil {
 		return f.err
 	}
-	state, err := q.server.service.Seal(q.ctx, &q.call, q.path.at(1), q.path.at(2), field, final)
-	if err == nil && final { // the final value includes writes that arrived during the wait
+	state, err := q.server.service.Seal(q.ctx, &q.call, q.path.at(1), q.path.at(2), field, waitForFinal)
+	if err == nil && waitForFinal { // the final value includes writes that arrived during the wait
 		err = q.api.Recheck()
 	}
-	return q.increase(state, err)
+	return q.sendSealState(state, err)
 }
 
-func (q *request) increase(state api.Increase, err error) error {
+func (q *request) sendSealState(state api.IncreasingField, err error) error {
 	if err != nil {
 		return err
 	}

@@ -17,11 +17,11 @@ import (
 // deleted when the sign-in ends.
 const attemptCookie = "selvedge-sign-in"
 
-// attemptSeconds is how long people may take at the provider.
-const attemptSeconds = 600
+// signInTimeoutSeconds is how long a user may take to sign in at the provider.
+const signInTimeoutSeconds = 600
 
-// attempt is the content of the cookie.
-type attempt struct {
+// signInCookie is the content of the cookie.
+type signInCookie struct {
 	api.SignInAttempt
 	Return string // the console path to open after the sign-in
 }
@@ -52,19 +52,19 @@ func (q *request) startSignIn() error {
 	if err != nil {
 		return q.showError(err)
 	}
-	text, err := json.Marshal(attempt{started, returnPath})
+	text, err := json.Marshal(signInCookie{started, returnPath})
 	if err != nil {
 		return err
 	}
-	q.setAttemptCookie(base64.RawURLEncoding.EncodeToString(text), attemptSeconds)
+	q.setAttemptCookie(base64.RawURLEncoding.EncodeToString(text), signInTimeoutSeconds)
 	return q.redirect(address)
 }
 
 // endSignIn redirects a browser from the provider to the console. The token is in the URL's fragment, which browsers do not send to servers,
 // so it appears in no log.
 func (q *request) endSignIn() error {
-	var started attempt
-	if c, err := q.hr.Cookie(q.attemptName()); err == nil {
+	var started signInCookie
+	if c, err := q.hr.Cookie(q.attemptCookieName()); err == nil {
 		// A cookie that does not decode has no state, and is refused for that reason.
 		text, _ := base64.RawURLEncoding.DecodeString(c.Value)
 		_ = json.Unmarshal(text, &started)
@@ -101,22 +101,22 @@ func consolePath(text string) (string, error) {
 	return u.RequestURI(), nil
 }
 
-// secure reports whether the configuration says that browsers reach this location over TLS.
-func (q *request) secure() bool {
+// isSignInOverTLS reports whether the configuration says that browsers reach this location over TLS.
+func (q *request) isSignInOverTLS() bool {
 	a := q.server.service.Accounts()
 	return a != nil && strings.HasPrefix(a.Begin, "https://")
 }
 
-// attemptName is the name of the cookie. With the __Host- prefix, browsers accept it from this exact host only.
-func (q *request) attemptName() string {
-	if q.secure() {
+// attemptCookieName is the name of the cookie. With the __Host- prefix, browsers accept it from this exact host only.
+func (q *request) attemptCookieName() string {
+	if q.isSignInOverTLS() {
 		return "__Host-" + attemptCookie
 	}
 	return attemptCookie
 }
 
 func (q *request) setAttemptCookie(text string, seconds int) {
-	http.SetCookie(q.w, &http.Cookie{Name: q.attemptName(), Value: text, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: q.secure(), SameSite: http.SameSiteLaxMode})
+	http.SetCookie(q.w, &http.Cookie{Name: q.attemptCookieName(), Value: text, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: q.isSignInOverTLS(), SameSite: http.SameSiteLaxMode})
 }
 
 func (q *request) redirect(address string) error {

@@ -133,7 +133,7 @@ func TestSignInRefusals(t *testing.T) {
 	if text := w.refusal(t, "", ""); strings.Contains(text, "<b>ana") {
 		t.Errorf("the page has what others wrote: %s", text)
 	}
-	at.Fail(true)
+	at.SetDown(true)
 	if a := w.call("GET", "/_open/oidc/start", "", "Authorization", ""); a.status != 302 {
 		t.Errorf("known providers need not answer to begin: %d %s", a.status, a.body)
 	}

@@ -32,9 +32,9 @@ func (h *siteHandler) address(q *request) (site.Address, bool) {
 	return site.ParsePath(q.hr.URL.Path)
 }
 
-func (h *siteHandler) visit(q *request) error {
+func (h *siteHandler) serveFile(q *request) error {
 	a, _ := h.address(q)
-	if !q.reads() {
+	if !q.isReadMethod() {
 		return q.allow("GET, HEAD")
 	}
 	if !a.OwnOrigin && q.header("Service-Worker") != "" { // it would answer requests in the console's origin, without the sandbox

@@ -24,7 +24,7 @@ func (s *spreadRequest) readDocuments() error {
 		return err
 	}
 	keys, err := keysToRead(body, s.rows.Name)
-	if err = cmp.Or(err, checkCount(len(keys), q.server.service.Limits().Items)); err != nil {
+	if err = cmp.Or(err, checkItemCount(len(keys), q.server.service.Limits().Items)); err != nil {
 		return err
 	}
 	docs, err := s.regions.ReadEach(q.ctx, s.template, textArray(keys).Items(), s.locateKey)
@@ -87,7 +87,7 @@ func (s *spreadRequest) getValues() error {
 		return err
 	}
 	keys, err := keysOfValues(body)
-	if err = cmp.Or(err, s.rows.CheckKeyValues(), checkCount(len(keys), q.server.service.Limits().Items)); err != nil {
+	if err = cmp.Or(err, s.rows.CheckKeyValues(), checkItemCount(len(keys), q.server.service.Limits().Items)); err != nil {
 		return err
 	}
 	if len(keys) == 0 {
@@ -118,11 +118,11 @@ func (s *spreadRequest) exportCollection() error {
 	}
 	return s.withListing(page, appendExported, func(list *spread.Listing) error {
 		format := q.query.choice("format")
-		if err := q.server.regions.refuseDisk(q); err != nil && format == "parquet" {
+		if err := q.server.regions.checkDiskAllowed(q); err != nil && format == "parquet" {
 			return err
 		}
 		// CSV reads the rows twice, and would drop a member that is added in between.
-		if name := list.FirstFetched(); name != "" && format == rowfile.CSV && len(file.csv.Columns) == 0 {
+		if name := list.FirstWithoutSnapshot(); name != "" && format == rowfile.CSV && len(file.csv.Columns) == 0 {
 			return api.Fail(api.WrongScope, "format=csv needs a snapshot to find the columns, and this machine has none of region %s", name).
 				WithHelp("Add `columns`, use `selvedge export`, or name one region in the header `Selvedge-Region`.")
 		}

@@ -17,8 +17,8 @@ func (s *spreadRequest) locator(op api.Op) spread.Locator {
 	return func(item value.Value) (string, error) { return s.rows.RegionOfItem(op, item) }
 }
 
-// array reads a body that is an array.
-func (s *spreadRequest) array(limit int) ([]value.Value, error) {
+// readArray reads a body that is an array.
+func (s *spreadRequest) readArray(limit int) ([]value.Value, error) {
 	body, err := s.q.json()
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (s *spreadRequest) array(limit int) ([]value.Value, error) {
 	if body.Kind() != value.KindArray {
 		return nil, api.Fail(api.BadParameter, "the body is %s, want an array", body.Kind())
 	}
-	return body.Items(), checkCount(body.Len(), limit)
+	return body.Items(), checkItemCount(body.Len(), limit)
 }
 
 func (s *spreadRequest) writeDocuments(op api.Op) error {
@@ -35,7 +35,7 @@ func (s *spreadRequest) writeDocuments(op api.Op) error {
 	if err = cmp.Or(err, q.unconditional()); err != nil {
 		return err
 	}
-	items, err := s.array(q.server.service.Limits().Items)
+	items, err := s.readArray(q.server.service.Limits().Items)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (s *spreadRequest) writeDocuments(op api.Op) error {
 	return s.sendItems(written(op, o.Sync), done, o.Silent)
 }
 
-// sendItems is request.items for the replies of regions.
+// sendItems replies with the per-item results of the regions, like request.items. With silent it lists only the failures.
 func (s *spreadRequest) sendItems(status int, done []spread.Item, silent bool) error {
 	q := s.q
 	var nums []int
@@ -82,7 +82,7 @@ func (s *spreadRequest) writeValues(op api.Op) error {
 	if op == api.OpRemove {
 		items = keysToRemove(items)
 	}
-	if err = cmp.Or(err, checkCount(len(items), q.server.service.Limits().Items)); err != nil {
+	if err = cmp.Or(err, checkItemCount(len(items), q.server.service.Limits().Items)); err != nil {
 		return err
 	}
 	done, err := s.regions.WriteEach(q.ctx, s.template, items, s.locator(op))
@@ -150,7 +150,7 @@ func (s *spreadRequest) publishMessage() error {
 		return err
 	}
 	r.Body = q.body
-	reply, err := s.regions.Ask(q.ctx, name, r)
+	reply, err := s.regions.SendToRegion(q.ctx, name, r)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (s *spreadRequest) publishMessage() error {
 
 func (s *spreadRequest) publishMessages() error {
 	q := s.q
-	messages, err := s.array(q.server.service.Limits().Streams.Messages)
+	messages, err := s.readArray(q.server.service.Limits().Streams.Messages)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (s *spreadRequest) publishMessages() error {
 
 // importWriter returns nil for an import that is not split over regions.
 func (r regionRelay) importWriter(q *request) api.ImportWriter {
-	if s := r.spread(q); s != nil {
+	if s := r.newSpreadRequest(q); s != nil {
 		return s.importBatch
 	}
 	return nil
@@ -228,9 +228,9 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 	return items, err
 }
 
-// refuseDisk returns an error if this location may not store the request's rows, even in a temporary file.
-func (r regionRelay) refuseDisk(q *request) error {
-	if s := r.spread(q); s == nil || s.rows.MayStore() {
+// checkDiskAllowed returns an error if this location may not store the request's rows, even in a temporary file.
+func (r regionRelay) checkDiskAllowed(q *request) error {
+	if s := r.newSpreadRequest(q); s == nil || s.rows.MayStore() {
 		return nil
 	}
 	return api.Fail(api.WrongScope, "this file needs a temporary copy on disk, and this location is outside a region of the collection").

@@ -8,10 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamApp describes a pipeline as a stream application, which is what clients
+// streamAppValue describes a pipeline as a stream application, which is what clients
 // written for another service call it. Their "regions" are locations.
 
-func (q *request) streamApp(p *pipelines.Info) value.Value {
+func (q *request) streamAppValue(p *pipelines.Info) value.Value {
 	regions := p.Locations
 	if len(regions) == 0 {
 		regions = q.memberNames()
@@ -29,21 +29,21 @@ func (q *request) memberNames() (out []string) {
 	return out
 }
 
-// apps answers with stream applications.
-func (q *request) apps(list []pipelines.Info, err error) error {
+// sendStreamApps answers with stream applications.
+func (q *request) sendStreamApps(list []pipelines.Info, err error) error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("streamApps", each(list, q.streamApp)))
+	return q.ok(http.StatusOK, member("streamApps", each(list, q.streamAppValue)))
 }
 
-func (q *request) appOf(p pipelines.Info, err error) error {
-	return q.apps([]pipelines.Info{p}, err)
+func (q *request) sendStreamApp(p pipelines.Info, err error) error {
+	return q.sendStreamApps([]pipelines.Info{p}, err)
 }
 
-// definition reads the program in the body. Its name comes from @App:name or from the path. Regions that are not locations of the fabric are
+// readStreamApp reads the program in the body. Its name comes from @App:name or from the path. Regions that are not locations of the fabric are
 // ignored, because a program may name those of another system.
-func (q *request) definition(name string) (r pipelines.DeployRequest, err error) {
+func (q *request) readStreamApp(name string) (r pipelines.DeployRequest, err error) {
 	body, err := q.json()
 	if err != nil {
 		return r, err
@@ -66,19 +66,19 @@ func (q *request) definition(name string) (r pipelines.DeployRequest, err error)
 
 func (q *request) listStreamApps() error {
 	list, err := q.pipelines().List(q.ctx, &q.call)
-	return q.apps(list, err)
+	return q.sendStreamApps(list, err)
 }
 
 func (q *request) createStreamApp() error {
-	r, err := q.definition("")
+	r, err := q.readStreamApp("")
 	if err != nil {
 		return err
 	}
-	return q.appOf(q.pipelines().Deploy(q.ctx, &q.call, r))
+	return q.sendStreamApp(q.pipelines().Deploy(q.ctx, &q.call, r))
 }
 
 func (q *request) checkStreamApp() error {
-	if _, err := q.definition(""); err != nil {
+	if _, err := q.readStreamApp(""); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK)
@@ -89,15 +89,15 @@ func (q *request) listStreamAppSamples() error {
 }
 
 func (q *request) getStreamApp() error {
-	return q.appOf(q.pipelines().Get(q.ctx, &q.call, q.path.at(1)))
+	return q.sendStreamApp(q.pipelines().Get(q.ctx, &q.call, q.path.at(1)))
 }
 
 func (q *request) updateStreamApp() error {
-	r, err := q.definition(q.path.at(1))
+	r, err := q.readStreamApp(q.path.at(1))
 	if err != nil {
 		return err
 	}
-	return q.appOf(q.pipelines().Deploy(q.ctx, &q.call, r))
+	return q.sendStreamApp(q.pipelines().Deploy(q.ctx, &q.call, r))
 }
 
 func (q *request) activateStreamApp() error {
@@ -110,9 +110,9 @@ func (q *request) activateStreamApp() error {
 		return err
 	}
 	if !active {
-		return q.appOf(q.pipelines().Stop(q.ctx, &q.call, p.Name))
+		return q.sendStreamApp(q.pipelines().Stop(q.ctx, &q.call, p.Name))
 	}
-	return q.appOf(q.pipelines().Resume(q.ctx, &q.call, p.Name))
+	return q.sendStreamApp(q.pipelines().Resume(q.ctx, &q.call, p.Name))
 }
 
 func (q *request) askStreamApp() error {
@@ -125,7 +125,7 @@ func (q *request) askStreamApp() error {
 	if f.err != nil {
 		return f.err
 	}
-	b, err := q.pipelines().Ask(q.ctx, &q.call, q.path.at(2), text)
+	b, err := q.pipelines().QueryTable(q.ctx, &q.call, q.path.at(2), text)
 	if err != nil {
 		return err
 	}

@@ -16,14 +16,14 @@ import (
 // No subscription is stored, so consumers begin with the next change and
 // acknowledge nothing.
 
-// changesAsMessages returns the changes of a collection as messages.
-type changesAsMessages struct {
+// changeMessageSource returns the changes of a collection as messages.
+type changeMessageSource struct {
 	feed    *api.Feed
 	pending []api.StreamMessage // the rest of the last transaction
 }
 
 // Next waits for a change.
-func (c *changesAsMessages) Next(ctx context.Context) (m api.StreamMessage, err error) {
+func (c *changeMessageSource) Next(ctx context.Context) (m api.StreamMessage, err error) {
 	for len(c.pending) == 0 {
 		t, err := c.feed.Next(ctx)
 		if err != nil {
@@ -76,7 +76,7 @@ func (q *request) changesBySocket(collection, from string, err error) error {
 		return err
 	}
 	feed.ReportInserts(&q.call, collection)
-	f, stop := watch(q, &changesAsMessages{feed: feed})
+	f, stop := watch(q, &changeMessageSource{feed: feed})
 	defer stop()
 	return q.messagesBySocket(f)
 }

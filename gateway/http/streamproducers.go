@@ -70,7 +70,7 @@ func (q *request) publishBySocket() error {
 		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit):
 			return nil
 		case err == nil && got:
-			err = q.publishAll(f.ctx, r, takeBatch(f.message, frames))
+			err = q.publishFrames(f.ctx, r, takeBatch(f.message, frames))
 		case err == nil:
 			r.ping(f.ctx)
 		}
@@ -122,19 +122,19 @@ func parseProducerFrame(text []byte) (s producerFrame) {
 	return s
 }
 
-// publishAll publishes frames in one transaction and answers them. If the transaction is refused, it publishes them one by one. An error ends
+// publishFrames publishes frames in one transaction and answers them. If the transaction is refused, it publishes them one by one. An error ends
 // the connection.
-func (q *request) publishAll(ctx context.Context, r *socketClient, frames []producerFrame) error {
+func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []producerFrame) error {
 	var messages []api.StreamMessage
 	for i := range frames {
 		if frames[i].err == nil {
 			messages = append(messages, frames[i].message)
 		}
 	}
-	ids, err := q.publishNow(ctx, messages)
+	ids, err := q.publishBatch(ctx, messages)
 	if err != nil && len(messages) > 1 && api.AsError(err).Status < http.StatusInternalServerError {
 		for i := range frames {
-			if err := q.publishAll(ctx, r, frames[i:i+1]); err != nil {
+			if err := q.publishFrames(ctx, r, frames[i:i+1]); err != nil {
 				return err
 			}
 		}
@@ -169,7 +169,7 @@ func (q *request) publishAll(ctx context.Context, r *socketClient, frames []prod
 	return nil
 }
 
-func (q *request) publishNow(ctx context.Context, messages []api.StreamMessage) (ids []string, err error) {
+func (q *request) publishBatch(ctx context.Context, messages []api.StreamMessage) (ids []string, err error) {
 	if len(messages) == 0 {
 		return nil, nil
 	}

@@ -60,7 +60,7 @@ func (q *request) createStreamPassword() error {
 	return q.ok(http.StatusOK, str("otp", otp))
 }
 
-func (q *request) topic(s *api.StreamInfo) string {
+func (q *request) topicName(s *api.StreamInfo) string {
 	if s.Local {
 		return localTopic + s.Name
 	}
@@ -68,7 +68,7 @@ func (q *request) topic(s *api.StreamInfo) string {
 }
 
 func (q *request) streamValue(s *api.StreamInfo) value.Value {
-	return value.Object(withPlacement(s.Placement, str("_key", s.Name), str("topic", q.topic(s)), str("db", q.call.FabricName), str("tenant", q.call.Tenant),
+	return value.Object(withPlacement(s.Placement, str("_key", s.Name), str("topic", q.topicName(s)), str("db", q.call.FabricName), str("tenant", q.call.Tenant),
 		member("local", value.Bool(s.Local)), member("type", value.Int(4)), str("retention", api.RetentionText(s.Retention)), member("compact", value.Bool(s.Compact)))...)
 }
 
@@ -115,7 +115,7 @@ func (q *request) createStream() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusAccepted, value.Object(str("stream-id", q.topic(&created))))
+	return q.result(http.StatusAccepted, value.Object(str("stream-id", q.topicName(&created))))
 }
 
 func (q *request) getStream() error {
@@ -223,7 +223,7 @@ func (q *request) publishMessages() error {
 	return q.result(http.StatusAccepted, textArray(ids))
 }
 
-// publication reads a message: its value, or other bytes as base64 in payload.
+// publication parses a message to publish. Its content is either JSON in "value", or base64 in "payload".
 func publication(v value.Value) (m api.StreamMessage, err error) {
 	if v.Kind() != value.KindObject {
 		return m, api.Fail(api.BadParameter, "a message is %s, want an object with value or payload", v.Kind())
@@ -292,20 +292,20 @@ func appendMessage(dst []byte, m *api.StreamMessage) []byte {
 		dst = value.AppendQuoted(append(dst, `,"key":`...), strings.ToValidUTF8(m.Key, "\uFFFD"))
 	}
 	var content value.Value
-	json := m.JSON
-	if json {
+	isJSON := m.JSON
+	if isJSON {
 		var err error
 		content, err = value.Parse(m.Payload, value.DefaultLimits)
-		json = err == nil
+		isJSON = err == nil
 	}
-	if !json {
+	if !isJSON {
 		dst = append(base64.StdEncoding.AppendEncode(append(dst, `,"payload":"`...), m.Payload), '"')
 	}
 	if !m.Properties.IsNull() {
 		dst = value.AppendJSON(append(dst, `,"properties":`...), m.Properties)
 	}
 	dst = append(appendISOTime(append(dst, `,"publishedAt":"`...), m.Published), '"')
-	if json {
+	if isJSON {
 		dst = value.AppendJSON(append(dst, `,"value":`...), content)
 	}
 	return append(dst, '}')
@@ -372,19 +372,20 @@ func (q *request) listSubscriptions() error {
 	if err != nil {
 		return err
 	}
-	more, err := q.server.service.Sessions.Unlisted(&q.call, q.path.at(1))
+	more, err := q.server.service.Sessions.CountUnlisted(&q.call, q.path.at(1))
 	if err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, subscriptionList(each(list, subscriptionValue), more)...)
 }
 
+// nameSubscriptions is like listSubscriptions, but replies with the names only.
 func (q *request) nameSubscriptions() error {
 	list, err := api.StreamsOf(q.server.service).Subscriptions(q.ctx, &q.call, q.path.at(1))
 	if err != nil {
 		return err
 	}
-	more, err := q.server.service.Sessions.Unlisted(&q.call, q.path.at(1))
+	more, err := q.server.service.Sessions.CountUnlisted(&q.call, q.path.at(1))
 	if err != nil {
 		return err
 	}
@@ -465,19 +466,19 @@ func (q *request) clearBacklog() error {
 }
 
 func (q *request) clearBacklogs() error {
-	return q.onAll(func(stream, name string) error {
+	return q.forEachSubscription(func(stream, name string) error {
 		return api.StreamsOf(q.server.service).SkipBacklog(q.ctx, &q.call, stream, name, api.FromLatest)
 	})
 }
 
 func (q *request) removeSubscriptions() error {
-	return q.onAll(func(stream, name string) error {
+	return q.forEachSubscription(func(stream, name string) error {
 		_, err := api.StreamsOf(q.server.service).Unsubscribe(q.ctx, &q.call, stream, name)
 		return err
 	})
 }
 
-func (q *request) onAll(verb func(stream, name string) error) error {
+func (q *request) forEachSubscription(verb func(stream, name string) error) error {
 	if err := api.StreamsOf(q.server.service).ForEachSubscription(q.ctx, &q.call, q.path.at(2), verb); err != nil {
 		return err
 	}
@@ -521,7 +522,7 @@ func (q *request) acknowledgeMessages() error {
 		text = strconv.FormatInt(n, 10)
 	}
 	delay, _ := body.Get("delay")
-	ms, ok := milliseconds(delay)
+	ms, ok := parseMilliseconds(delay)
 	if failed, _ := body.Get("failed"); !ok && failed.Len() > 0 {
 		return api.Fail(api.BadParameter, "delay is %s, want a number of milliseconds", quote(delay.String()))
 	}

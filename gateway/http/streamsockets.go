@@ -36,7 +36,7 @@ func (q *request) openSocket(w http.ResponseWriter) (*socketClient, error) {
 	return r, nil
 }
 
-func (q *request) wantsSocket() error {
+func (q *request) requireUpgrade() error {
 	if q.header("Upgrade") == "" {
 		return api.Fail(api.BadParameter, "this path takes a WebSocket")
 	}
@@ -47,7 +47,7 @@ func (q *request) wantsSocket() error {
 // to exist if they prefix its name with c8globals. or c8locals., so it is
 // created if the caller has the right to.
 func (q *request) ensureTopic() error {
-	if err := q.wantsSocket(); err != nil {
+	if err := q.requireUpgrade(); err != nil {
 		return err
 	}
 	name, streams := q.path.at(7), api.StreamsOf(q.server.service)
@@ -65,13 +65,13 @@ func (q *request) ensureTopic() error {
 	return err
 }
 
-// readFrames passes frames to handle until the connection ends or handle fails. Either ends connCtx. clean waits for that, and reports
-// whether the client sent a close frame.
-func (r *socketClient) readFrames(ctx context.Context, maxBytes int64, handle func(text []byte) error) (connCtx context.Context, clean func() bool) {
+// readFrames passes frames to handle until the connection ends or handle fails. Either ends connCtx. closedCleanly waits for
+// that, and reports whether the client sent a close frame.
+func (r *socketClient) readFrames(ctx context.Context, maxBytes int64, handle func(text []byte) error) (connCtx context.Context, closedCleanly func() bool) {
 	connCtx, cancel := context.WithCancel(ctx)
 	r.socket.SetReadLimit(maxBytes)
 	var closed atomic.Bool
-	r.work.Go(func() {
+	r.goroutines.Go(func() {
 		defer cancel()
 		for {
 			_, text, err := r.socket.Reader(connCtx)
@@ -81,8 +81,8 @@ func (r *socketClient) readFrames(ctx context.Context, maxBytes int64, handle fu
 			}
 			if err == nil {
 				if err = handle(data); err != nil {
-					r.writing.Lock() // the connection stays open, so that the client can be told why
-					defer r.writing.Unlock()
+					r.writeMu.Lock() // the connection stays open, so that the client can be told why
+					defer r.writeMu.Unlock()
 					cancel()
 				}
 			}
@@ -101,9 +101,9 @@ func (q *request) sendFrame(ctx context.Context, r *socketClient, v value.Value)
 	return q.sendText(ctx, r, q.out)
 }
 
-// consumerOf reads the options in a consumer's URL. Omitted options keep the subscription's values.
-func (q *request) consumerOf() (r api.ConsumerRequest, err error) {
-	r = api.ConsumerRequest{Stream: q.path.at(7), Subscription: q.path.at(8), Make: true, From: strings.ToLower(q.query.choice("subscriptionInitialPosition"))}
+// readConsumerOptions reads the options in a consumer's URL. Omitted options keep the subscription's values.
+func (q *request) readConsumerOptions() (r api.ConsumerRequest, err error) {
+	r = api.ConsumerRequest{Stream: q.path.at(7), Subscription: q.path.at(8), CreateIfMissing: true, From: strings.ToLower(q.query.choice("subscriptionInitialPosition"))}
 	if r.Window, err = q.query.number("receiverQueueSize", 0, 1, 1<<30); err != nil {
 		return r, err
 	}
@@ -141,36 +141,36 @@ func (q *request) consumeBySocket() error {
 	if err := q.ensureTopic(); err != nil {
 		return err
 	}
-	req, err := q.consumerOf()
+	req, err := q.readConsumerOptions()
 	if err != nil {
 		return err
 	}
-	k, err := api.ConsumersOf(q.server.service).Consume(q.ctx, &q.call, req)
+	consumer, err := api.ConsumersOf(q.server.service).Consume(q.ctx, &q.call, req)
 	if err != nil {
 		return q.changesBySocket(req.Stream, req.From, err)
 	}
-	vanished := true // the client has left without closing the connection
-	defer func() { k.Leave(vanished) }()
-	f, stop := watch(q, k)
+	connectionLost := true // the client has left without closing the connection
+	defer func() { consumer.Leave(connectionLost) }()
+	f, stop := watch(q, consumer)
 	defer stop()
 	r, err := q.openSocket(q.w)
 	if err != nil {
-		vanished = false
+		connectionLost = false
 		return nil
 	}
 	defer r.close()
-	connCtx, clean := r.readFrames(f.ctx, 1<<20, func(text []byte) error { return acknowledge(k, text) })
+	connCtx, closedCleanly := r.readFrames(f.ctx, 1<<20, func(text []byte) error { return acknowledge(consumer, text) })
 	f.ctx = connCtx
 	if err := deliver(f, r); err != nil {
-		vanished = false
+		connectionLost = false
 		return q.endSocket(r.socket, err)
 	}
-	vanished = !clean()
+	connectionLost = !closedCleanly()
 	return nil
 }
 
 // acknowledge handles a frame of a consumer. An acknowledgement that does not apply is ignored, because the message is simply delivered again.
-func acknowledge(k *api.StreamConsumer, text []byte) error {
+func acknowledge(consumer *api.StreamConsumer, text []byte) error {
 	frame, err := value.Parse(text, value.DefaultLimits)
 	if err != nil {
 		return api.AsError(err)
@@ -180,7 +180,7 @@ func acknowledge(k *api.StreamConsumer, text []byte) error {
 	if id.Kind() != value.KindString {
 		return nil // for example, flow control permits
 	}
-	_ = k.Acknowledge(api.Acknowledgement{ID: id.Str(), Failed: kind.Str() == "negativeAcknowledge", UpTo: kind.Str() == "cumulative"})
+	_ = consumer.Acknowledge(api.Acknowledgement{ID: id.Str(), Failed: kind.Str() == "negativeAcknowledge", UpTo: kind.Str() == "cumulative"})
 	return nil
 }
 
@@ -224,7 +224,7 @@ func socketMessage(m *api.StreamMessage) value.Value {
 
 // readBySocket sends the messages after a position.
 func (q *request) readBySocket() error {
-	if err := q.wantsSocket(); err != nil {
+	if err := q.requireUpgrade(); err != nil {
 		return err
 	}
 	from := q.query.choice("messageId")

@@ -16,8 +16,8 @@ func messageKey(v value.Value) string {
 	return string(value.AppendJSON(nil, v))
 }
 
-// milliseconds reads a number, which may be quoted, and drops its fraction. Null, "" and negative numbers give 0.
-func milliseconds(v value.Value) (ms int64, ok bool) {
+// parseMilliseconds reads a number, which may be quoted, and drops its fraction. Null, "" and negative numbers give 0.
+func parseMilliseconds(v value.Value) (ms int64, ok bool) {
 	text := messageKey(v)
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(n) || n >= math.MaxInt64 {
@@ -35,5 +35,5 @@ func frameTime(frame value.Value, name string) (unixMs int64, ok bool) {
 	if at, err := time.Parse(time.RFC3339, v.Str()); err == nil {
 		return max(at.UnixMilli(), 0), true
 	}
-	return milliseconds(v)
+	return parseMilliseconds(v)
 }

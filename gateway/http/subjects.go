@@ -35,8 +35,8 @@ func (q subjectRequest) strictBody(known ...string) *fields {
 	return f
 }
 
-// progress replies with the state of a move or an erasure: 202 while it runs, 200 when it is complete.
-func (q subjectRequest) progress(result value.Value, err error) error {
+// sendProgress replies with the state of a move or an erasure: 202 while it runs, 200 when it is complete.
+func (q subjectRequest) sendProgress(result value.Value, err error) error {
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (q subjectRequest) moveSubject() error {
 	if f.err != nil {
 		return f.err
 	}
-	return q.progress(q.verbs.Move(q.ctx, subject, to, id))
+	return q.sendProgress(q.verbs.Move(q.ctx, subject, to, id))
 }
 
 func (q subjectRequest) eraseSubject() error {
@@ -61,7 +61,7 @@ func (q subjectRequest) eraseSubject() error {
 	if f.err != nil {
 		return f.err
 	}
-	return q.progress(q.verbs.Erase(q.ctx, subject, now))
+	return q.sendProgress(q.verbs.Erase(q.ctx, subject, now))
 }
 
 func (q subjectRequest) listErasures() error {

@@ -2,7 +2,7 @@ package http
 
 import "github.com/selvedge-db/selvedge/api"
 
-// Tally is what a server has counted since its start. In a location of several machines, each follower sends it to the leader.
+// Tally is a snapshot of a server's counters since its start. In a location of several machines, each follower sends it to the leader.
 type Tally struct {
 	Requests   [methods][classes]uint64 // by HTTP method and status class (2 for 2xx)
 	Nanos      [methods]uint64          // total duration of the requests
@@ -57,7 +57,7 @@ func (s *Server) AddTally(now, before *Tally) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	addFigures(&m.followers, now.Queries, before.Queries)
+	addMetricsDelta(&m.followers, now.Queries, before.Queries)
 }
 
 // figures returns the query metrics, summed over the machines of the location.
@@ -65,11 +65,11 @@ func (m *metrics) figures() api.Figures {
 	sum := m.service.Figures()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	addFigures(&sum, m.followers, api.Figures{})
+	addMetricsDelta(&sum, m.followers, api.Figures{})
 	return sum
 }
 
-func addFigures(sum *api.Figures, now, before api.Figures) {
+func addMetricsDelta(sum *api.Figures, now, before api.Figures) {
 	sum.Started += now.Started - before.Started
 	sum.Failed += now.Failed - before.Failed
 	sum.Running += now.Running - before.Running

@@ -22,7 +22,7 @@ func tenantMembers(t *tenants.Tenant) []value.Member {
 	return out
 }
 
-func (q *request) tenant(status int, t *tenants.Tenant, err error) error {
+func (q *request) sendTenant(status int, t *tenants.Tenant, err error) error {
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (q *request) listTenants() error {
 
 func (q *request) getTenant() error {
 	t, err := tenants.Of(q.server.service).Get(q.ctx, &q.call, q.path.at(1))
-	return q.tenant(http.StatusOK, &t, err)
+	return q.sendTenant(http.StatusOK, &t, err)
 }
 
 func (q *request) createTenant() error {
@@ -53,7 +53,7 @@ func (q *request) createTenant() error {
 	if f.err == nil && t.Name == "" && t.Email == "" {
 		f.err = api.Fail(api.BadParameter, "email or name is missing")
 	}
-	c := tenantNotes(f)
+	c := readTenantMetadata(f)
 	if c.Contact != nil {
 		t.Contact = *c.Contact
 	}
@@ -65,7 +65,7 @@ func (q *request) createTenant() error {
 		return f.err
 	}
 	t, err = tenants.Of(q.server.service).Create(q.ctx, &q.call, t, password, locations)
-	return q.tenant(http.StatusCreated, &t, err)
+	return q.sendTenant(http.StatusCreated, &t, err)
 }
 
 // names reads a comma-separated string, or an array of strings.
@@ -81,9 +81,9 @@ func (f *fields) names(name string) (out []string) {
 	return out
 }
 
-// tenantNotes reads a tenant's free-form contact and metadata. Older clients
+// readTenantMetadata reads a tenant's free-form contact and metadata. Older clients
 // send "extra" for "metadata".
-func tenantNotes(f *fields) (c tenants.Change) {
+func readTenantMetadata(f *fields) (c tenants.Change) {
 	for _, o := range []struct {
 		name string
 		to   **value.Value
@@ -101,7 +101,7 @@ func (q *request) updateTenant() error {
 		return err
 	}
 	f := object(body)
-	c := tenantNotes(f)
+	c := readTenantMetadata(f)
 	c.DisplayName, c.Plan, c.Active = f.textOr("displayName"), f.textOr("plan"), f.flagOr("active")
 	if password := f.text("passwd"); password != "" {
 		c.Password = &password
@@ -116,7 +116,7 @@ func (q *request) updateTenant() error {
 		return f.err
 	}
 	t, err := tenants.Of(q.server.service).Change(q.ctx, &q.call, q.path.at(1), c)
-	return q.tenant(http.StatusOK, &t, err)
+	return q.sendTenant(http.StatusOK, &t, err)
 }
 
 func (q *request) removeTenant() error {

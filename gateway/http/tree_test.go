@@ -29,7 +29,7 @@ func TestOperationsAreFound(t *testing.T) {
 			return r
 		}
 		var have [methods]*route
-		return tree.root.others(segments, &have)
+		return tree.root.findAlternatives(segments, &have)
 	}
 	for _, o := range all {
 		if o.Path == "" {

@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// spoolAbove is the size up to which an uploaded file stays in memory.
-const spoolAbove = 4 << 20
+// maxInMemoryUploadBytes is the size up to which an uploaded file stays in memory.
+const maxInMemoryUploadBytes = 4 << 20
 
 // upload is a request body that its handler reads as a stream.
 type upload struct {
@@ -100,11 +100,11 @@ type uploadedFile struct {
 	spool *spool.File // nil for a file in memory
 	lease *spool.Lease
 
-	timed   bool  // the caller has set a deadline
-	hasSlot bool  // it holds a slot of Server.decoders, which limits the files decoded at once
-	isLarge bool  // its slot allows more than smallDecoderBytes
-	noDisk  error // refuses temporary files; nil if they are allowed
-	refusal error // why a method of rowfile.Budget stopped the decoder
+	hasDeadline bool  // the caller has set a deadline
+	hasSlot     bool  // it holds a slot of Server.decoders, which limits the files decoded at once
+	isLarge     bool  // its slot allows more than smallDecoderBytes
+	diskErr     error // why temporary files are forbidden; nil if they are allowed
+	budgetErr   error // why a method of rowfile.Budget stopped the decoder
 }
 
 // store receives the whole body. The caller closes the file.
@@ -113,7 +113,7 @@ func (u *upload) store() (*uploadedFile, error) {
 	if q.hr.ContentLength > limit {
 		return nil, spoolError(spool.ErrQuota, limit)
 	}
-	inMemory, noDisk := int64(spoolAbove), q.server.regions.refuseDisk(q)
+	inMemory, noDisk := int64(maxInMemoryUploadBytes), q.server.regions.checkDiskAllowed(q)
 	if noDisk != nil {
 		inMemory = q.server.service.Limits().BodyBytes
 	}
@@ -124,7 +124,7 @@ func (u *upload) store() (*uploadedFile, error) {
 	if !whole && noDisk != nil {
 		return nil, noDisk
 	}
-	f := &uploadedFile{q: q, bytes: bytes.NewReader(head), size: int64(len(head)), noDisk: noDisk, timed: q.header("Selvedge-Deadline") != ""}
+	f := &uploadedFile{q: q, bytes: bytes.NewReader(head), size: int64(len(head)), diskErr: noDisk, hasDeadline: q.header("Selvedge-Deadline") != ""}
 	if f.lease, err = q.server.spools.Lease(q.call.Tenant, limit); err != nil {
 		return nil, spoolError(err, limit)
 	}
@@ -155,7 +155,7 @@ func spoolError(err error, limit int64) error {
 	case errors.Is(err, spool.ErrQuota):
 		return api.Fail(api.BodyTooLarge, "the files that a tenant imports at one time have at most %d bytes (limits.import); "+
 			"compress or split the file, or use selvedge import", limit)
-	case errors.Is(err, spool.ErrRoom) || errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, spool.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
 		return api.Fail(api.BodyTooLarge, "the location has too little free disk space to hold the file; compress or split it, or use selvedge import")
 	}
 	return err
@@ -173,7 +173,7 @@ func (f *uploadedFile) ReadAt(p []byte, offset int64) (int, error) {
 // before its first row.
 func (f *uploadedFile) Check() error {
 	q, ctx := f.q, f.q.hr.Context()
-	if f.timed {
+	if f.hasDeadline {
 		ctx = q.ctx
 	}
 	if err := ctx.Err(); err != nil {
@@ -189,10 +189,10 @@ func (f *uploadedFile) ReserveDecoder() (err error) {
 	if f.hasSlot {
 		return nil
 	}
-	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.take(q.ctx, q.call.Tenant) })
+	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.acquire(q.ctx, q.call.Tenant) })
 	if f.hasSlot = err == nil; !f.hasSlot {
 		return f.refuse(api.Fail(api.Overloaded, "a location reads %d files in zstd, zip, xlsx or Parquet at a time, %d for one tenant, and none has ended "+
-			"within the deadline; nothing was written: repeat the request later, or use selvedge import", decodersPerLocation, decodersPerTenant))
+			"within the deadline; nothing was written: repeat the request later, or use selvedge import", maxDecodersPerLocation, maxDecodersPerTenant))
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (f *uploadedFile) ReserveMemory(total int64) (err error) {
 	if f.isLarge || total <= smallDecoderBytes {
 		return nil
 	}
-	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.takeLarge(q.ctx) })
+	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.acquireLarge(q.ctx) })
 	if f.isLarge = err == nil; !f.isLarge {
 		return f.refuse(api.Fail(api.Overloaded, "a location reads one Parquet file at a time that needs more than %d MiB of memory, and another has not ended "+
 			"within the deadline: repeat the request later, write the file with smaller row groups, or use selvedge import", smallDecoderBytes>>20))
@@ -213,8 +213,8 @@ func (f *uploadedFile) ReserveMemory(total int64) (err error) {
 
 // ReserveDisk implements rowfile.Budget.
 func (f *uploadedFile) ReserveDisk(bytes int) error {
-	if f.noDisk != nil {
-		return f.refuse(f.noDisk)
+	if f.diskErr != nil {
+		return f.refuse(f.diskErr)
 	}
 	if err := f.lease.Grow(bytes); err != nil {
 		return f.refuse(spoolError(err, f.q.server.service.Limits().ImportBytes))
@@ -223,20 +223,20 @@ func (f *uploadedFile) ReserveDisk(bytes int) error {
 }
 
 func (f *uploadedFile) refuse(err error) error {
-	f.refusal = err
+	f.budgetErr = err
 	return err
 }
 
-// explain converts a reader's error to the error of the reply. A refusal by the
+// replyError converts a reader's error to the error of the reply. A refusal by the
 // budget takes precedence, because a decoder may report it as a damaged file.
-func (f *uploadedFile) explain(err error) error {
+func (f *uploadedFile) replyError(err error) error {
 	switch {
-	case f.refusal != nil:
-		return f.refusal
+	case f.budgetErr != nil:
+		return f.budgetErr
 	case errors.Is(err, syscall.ENOSPC):
 		return spoolError(err, 0)
 	}
-	return api.Fail(api.BadFile, "%s", rowfile.Respell(err.Error(), parameterOf))
+	return api.Fail(api.BadFile, "%s", rowfile.Respell(err.Error(), queryParameterName))
 }
 
 func (f *uploadedFile) close() {

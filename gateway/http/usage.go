@@ -35,7 +35,7 @@ func (q *request) getUsage() error {
 		}))
 		total[i] = member(name, value.Float(aggregate))
 	}
-	return q.ok(http.StatusOK, str("tenant", u.Tenant), str("plan", u.Plan), member("limits", each(u.Limits, func(l *api.LimitUse) value.Value {
+	return q.ok(http.StatusOK, str("tenant", u.Tenant), str("plan", u.Plan), member("limits", each(u.Limits, func(l *api.LimitUsage) value.Value {
 		return value.Object(str("name", l.Name), str("unit", l.Unit), member("used", value.Int(l.Used)), member("most", value.Int(l.Max)))
 	})), str("location", q.server.service.Local().Name), str("span", span), member("stepMs", value.Int(h.StepMs)),
 		member("at", each(h.At, func(ms *int64) value.Value { return value.Int(*ms) })), member("figures", value.Object(columns...)), member("total", value.Object(total...)))

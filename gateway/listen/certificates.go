@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// askForCertificates returns a configuration that asks for an optional client certificate unless the client announces HTTP. Browsers
+// requestClientCertificates returns a configuration that asks for an optional client certificate unless the client announces HTTP. Browsers
 // always announce it, and would show a dialog if they were asked. The handshake only proves that the client has the key; the protocol
 // verifies the chain, so that it can say why it refuses one.
-func askForCertificates(cfg *tls.Config) *tls.Config {
+func requestClientCertificates(cfg *tls.Config) *tls.Config {
 	asking, out := cfg.Clone(), cfg.Clone()
 	asking.ClientAuth = tls.RequestClientCert
 	out.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {

@@ -14,7 +14,7 @@ import (
 type lazyConn struct {
 	net.Conn
 	read, write lazyDeadline
-	writing     sync.Mutex // keeps the parts of a repeated write together
+	writeMu     sync.Mutex // keeps the parts of a retried write together
 }
 
 func newLazyConn(c net.Conn) *lazyConn {
@@ -56,8 +56,8 @@ func (c *lazyConn) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *lazyConn) Write(b []byte) (n int, _ error) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	for {
 		initial, ok := c.write.begin()
 		if !ok {
@@ -70,8 +70,8 @@ func (c *lazyConn) Write(b []byte) (n int, _ error) {
 	}
 }
 
-// lazyDeadline is the deadline of one direction. During an operation the socket's deadline is never later than the wanted one. It may be
-// earlier: the operation then times out and is repeated.
+// lazyDeadline is the read or write deadline of a lazyConn. During an operation the socket's deadline is never later than the
+// wanted one. It may be earlier: the operation then times out and is retried.
 type lazyDeadline struct {
 	apply  func(time.Time) error
 	closed atomic.Bool
@@ -118,7 +118,7 @@ func (d *lazyDeadline) begin() (initial time.Time, ok bool) {
 	return d.applied, true
 }
 
-// end reports whether the operation must be repeated, because it may have timed out by another deadline than the wanted one.
+// end reports whether the operation must be retried, because it may have hit a stale deadline rather than the wanted one.
 func (d *lazyDeadline) end(initial time.Time, err error) (repeat bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -49,7 +49,7 @@ type Port struct {
 // New makes a port.
 func New(cfg Config) *Port {
 	if cfg.TLS != nil && cfg.AskCertificates {
-		cfg.TLS = askForCertificates(cfg.TLS)
+		cfg.TLS = requestClientCertificates(cfg.TLS)
 	}
 	return &Port{cfg: cfg, slots: make(chan struct{}, cfg.Connections), unused: map[*conn]struct{}{}}
 }
@@ -131,19 +131,19 @@ func (l *listener) Accept() (net.Conn, error) {
 
 // conn is a connection that uses TLS if its first byte starts a handshake.
 type conn struct {
-	net.Conn  // always the raw connection
-	port      *Port
-	detected  sync.Once
-	detectErr error // returned by every Read
-	tls       atomic.Pointer[tls.Conn]
-	closed    sync.Once
-	used      atomic.Bool // saves the lock of the port from the second request on
-	reset     atomic.Bool // Close must not announce an orderly end of TLS
+	net.Conn   // always the raw connection
+	port       *Port
+	detectOnce sync.Once
+	detectErr  error // returned by every Read
+	tls        atomic.Pointer[tls.Conn]
+	closeOnce  sync.Once
+	used       atomic.Bool // lets MarkUsed skip the port's lock after the first request
+	reset      atomic.Bool // Close must not announce an orderly end of TLS
 }
 
 const tlsHandshakeRecord = 0x16
 
-var errPlain = errors.New("plain HTTP is not served here, use https")
+var errTLSRequired = errors.New("plain HTTP is not served here, use https")
 
 // Read returns what the client sent, decrypted if necessary.
 func (c *conn) Read(b []byte) (int, error) {
@@ -151,7 +151,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		return 0, nil
 	}
 	n := 0
-	c.detected.Do(func() { n, c.detectErr = c.detect(b) })
+	c.detectOnce.Do(func() { n, c.detectErr = c.detect(b) })
 	switch t := c.tls.Load(); {
 	case c.detectErr != nil:
 		return 0, c.detectErr
@@ -179,17 +179,17 @@ func (c *conn) detect(b []byte) (int, error) {
 	}
 	cfg, plain := &c.port.cfg, c.Conn
 	if b[0] == tlsHandshakeRecord && cfg.TLS != nil {
-		t := tls.Server(unread(c.Conn, b[:n]), cfg.TLS)
+		t := tls.Server(newPrefixConn(c.Conn, b[:n]), cfg.TLS)
 		c.tls.Store(t)
 		if n, err = t.Read(b); err != nil {
 			return 0, err
 		}
 		plain = t
 	} else if cfg.TLSOnly {
-		return 0, errPlain
+		return 0, errTLSRequired
 	}
 	for _, p := range cfg.Protocols {
-		if n > 0 && b[0] == p.FirstByte && p.Serve(unread(plain, b[:n])) {
+		if n > 0 && b[0] == p.FirstByte && p.Serve(newPrefixConn(plain, b[:n])) {
 			return 0, io.EOF
 		}
 	}
@@ -198,7 +198,7 @@ func (c *conn) detect(b []byte) (int, error) {
 
 // Close closes the connection and frees its slot.
 func (c *conn) Close() error {
-	defer c.closed.Do(func() {
+	defer c.closeOnce.Do(func() {
 		c.port.MarkUsed(c)
 		<-c.port.slots
 	})
@@ -214,7 +214,7 @@ type prefixConn struct {
 	prefix []byte
 }
 
-func unread(c net.Conn, read []byte) net.Conn {
+func newPrefixConn(c net.Conn, read []byte) net.Conn {
 	return &prefixConn{Conn: c, prefix: append([]byte(nil), read...)}
 }
 

@@ -35,7 +35,7 @@ func TestFirstByteSelectsProtocol(t *testing.T) {
 		{text: "!one", served: "!one", available: true},
 		{text: "GET", read: "GET", available: true},
 		{text: "!one", read: "!one"},
-		{text: "!one", available: true, tlsOnly: true, err: errPlain},
+		{text: "!one", available: true, tlsOnly: true, err: errTLSRequired},
 	} {
 		var served []byte
 		serve := func(c net.Conn) bool {

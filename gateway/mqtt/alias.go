@@ -27,7 +27,7 @@ func (a *inboundAliases) resolve(p *packets.Packet) error {
 		if *a == nil {
 			*a = inboundAliases{}
 		}
-		// A topic that is too long is cut, to bound the memory, and stays too long.
+		// An oversized topic is truncated to bound memory, but stays over the limit so that it is still refused.
 		(*a)[alias] = strings.Clone(p.TopicName[:min(len(p.TopicName), maxTopicBytes+1)])
 	}
 	return nil

@@ -58,10 +58,10 @@ func TestRefusedConnectionsAreAudited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		b.dial("one", keyUser, "demo.root.wrong", 0).expectCode(packets.ErrBadUsernameOrPassword)
-		b.dial("two", keyUser, "demo.root.wrong", 0).expectCode(packets.ErrBadUsernameOrPassword)
+		b.dial("one", apiKeyUser, "demo.root.wrong", 0).expectCode(packets.ErrBadUsernameOrPassword)
+		b.dial("two", apiKeyUser, "demo.root.wrong", 0).expectCode(packets.ErrBadUsernameOrPassword)
 		synctest.Wait()
-		b.dial("three", "shop:"+keyUser, b.key("reader", "read"), 0).expectCode(packets.ErrNotAuthorized)
+		b.dial("three", "shop:"+apiKeyUser, b.key("reader", "read"), 0).expectCode(packets.ErrNotAuthorized)
 		b.expectAudit("connectByMQTT 401 _system 2", "connectByMQTT 403 reader shop")
 	})
 }

@@ -22,7 +22,7 @@ func oneAtATime(client string) hello {
 // publishBacklog publishes more messages than a session reads ahead, and returns them as TOPIC=PAYLOAD.
 func (b *broker) publishBacklog(stream, key string) (messages []string) {
 	b.t.Helper()
-	list := make([]api.StreamMessage, maxAhead+10)
+	list := make([]api.StreamMessage, maxFlightsBeyondWindow+10)
 	for i := range list {
 		list[i] = api.StreamMessage{Key: key, Payload: fmt.Append(nil, i)}
 		messages = append(messages, fmt.Sprint(topicOf(stream, key), "=", i))

@@ -154,7 +154,7 @@ type device struct {
 // connect continues the session of a client. An expiry of 0 leaves out the property.
 func (b *broker) connect(client, key string, expiry uint32) *device {
 	b.t.Helper()
-	d := b.dial(client, keyUser, key, expiry)
+	d := b.dial(client, apiKeyUser, key, expiry)
 	d.resumed = d.expect(packets.Connack).SessionPresent
 	return d
 }

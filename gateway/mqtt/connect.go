@@ -24,19 +24,19 @@ func (n *session) handleConnect(p *packets.Packet) packets.Code {
 	if n.connectErr = n.signIn(ctx, c); n.connectErr != nil {
 		return codeOf(n.connectErr)
 	}
-	n.client, n.expires = c.ClientIdentifier, p.Properties.SessionExpiryInterval
+	n.clientID, n.expirySeconds = c.ClientIdentifier, p.Properties.SessionExpiryInterval
 	if n.version < 5 && !c.Clean {
-		n.expires = mqttstore.Forever
+		n.expirySeconds = mqttstore.Forever
 	}
 	assigned := ""
-	if n.client == "" {
+	if n.clientID == "" {
 		if n.version < 5 && !c.Clean {
 			return packets.ErrClientIdentifierNotValid
 		}
 		assigned = "auto-" + strconv.FormatInt(n.server.clock.WallMs(), 36) + "-" + strconv.FormatUint(n.server.assignedIDs.Add(1), 36)
-		n.client = assigned
+		n.clientID = assigned
 	}
-	n.key, n.name = n.sessionKey(), api.SessionSubscription(&n.call, n.client)
+	n.key, n.name = n.sessionKey(), api.SessionSubscription(&n.call, n.clientID)
 	sum := sha256.Sum256([]byte(n.key))
 	n.tag = binary.BigEndian.Uint64(sum[:])
 	if code := n.readWill(p); code != packets.CodeSuccess {
@@ -50,7 +50,7 @@ func (n *session) handleConnect(p *packets.Packet) packets.Code {
 	if !n.takeOver(ctx) {
 		return packets.ErrServerBusy
 	}
-	stored, err := n.hub.store.Open(&n.call, n.client, c.Clean, n.expires)
+	stored, err := n.hub.store.Open(&n.call, n.clientID, c.Clean, n.expirySeconds)
 	if n.connectErr = err; err != nil {
 		return codeOf(err)
 	}
@@ -73,7 +73,7 @@ func (n *session) takeOver(ctx context.Context) bool {
 		s.mu.Lock()
 		old := s.sessions[n.key]
 		if old == nil {
-			s.sessions[n.key], n.hub, n.registered = n, s.useHub(&n.call), true
+			s.sessions[n.key], n.hub, n.registered = n, s.acquireHub(&n.call), true
 		}
 		s.mu.Unlock()
 		if old == nil {

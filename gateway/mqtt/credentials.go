@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// keyUser is the user name that goes with an API key.
-const keyUser = "apikey"
+// apiKeyUser is the user name that goes with an API key.
+const apiKeyUser = "apikey"
 
 // credentials reads a password or API key from CONNECT. The user name is USER, FABRIC:USER or FABRIC.REGION:USER,
 // with USER as in HTTP Basic, or apikey for an API key.
@@ -28,7 +28,7 @@ func credentials(p *packets.ConnectParams, address string, local bool) api.Envel
 		user = name
 	}
 	switch {
-	case user == keyUser || user == "" && password != "":
+	case user == apiKeyUser || user == "" && password != "":
 		e.Authorization = "apikey " + password
 	case user != "":
 		e.Authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
@@ -58,7 +58,7 @@ func (n *session) envelopeOf(p *packets.ConnectParams) api.Envelope {
 	if device := n.server.deviceCredential(n.conn, p.Password); device != nil {
 		return api.Envelope{Device: device, Fabric: device.Fabric, Region: namedRegion(string(p.Username), device.Fabric), MQTT: true}
 	}
-	e := credentials(p, n.origin.host(), n.origin.local)
+	e := credentials(p, n.peer.host(), n.peer.local)
 	e.MQTT = true
 	user := string(p.Username)
 	if tenant, ok := tokenTenant(user[strings.IndexByte(user, ':')+1:]); ok {
@@ -80,13 +80,13 @@ func tokenTenant(user string) (tenant string, ok bool) {
 // signIn authenticates the client and opens the request that lasts as long as the connection.
 func (n *session) signIn(ctx context.Context, p *packets.ConnectParams) error {
 	n.envelope = n.envelopeOf(p)
-	n.request = api.Request{Operation: &connectOperation, Envelope: &n.envelope, Call: &n.call, Peer: n.origin.host(), NotFoundIsRefusal: true}
+	n.request = api.Request{Operation: &connectOperation, Envelope: &n.envelope, Call: &n.call, Peer: n.peer.host(), NotFoundIsRefusal: true}
 	return n.server.service.Open(ctx, &n.request)
 }
 
 // sessionKey identifies the session among those of all clients. Only a connection with the same key may take it over.
 func (n *session) sessionKey() string {
-	return strings.Join([]string{n.call.Tenant, n.call.FabricName, n.call.Identity.Bearer(), n.client}, "\x00")
+	return strings.Join([]string{n.call.Tenant, n.call.FabricName, n.call.Identity.Bearer(), n.clientID}, "\x00")
 }
 
 // copyCall copies the connection's call for another goroutine, because a Call is not safe for concurrent use.
@@ -100,22 +100,22 @@ const recheckInterval = 15 * time.Second
 // watchAccess ends the session when its credential expires or is revoked, or when the rights of the caller change. It returns after one
 // check and schedules the next, so that an idle connection needs no goroutine for it.
 func (n *session) watchAccess() {
-	rightsChanged, forgetMemberships := n.call.Rights.Watch(n.server.service.UntilRightsChange())
+	rightsChanged, stopWatchingMemberships := n.call.Rights.Watch(n.server.service.UntilRightsChange())
 	authorityChanged := n.envelope.Device.UntilChange()
 	interval, err := n.server.checkAccess(n.ctx, n.copyCall(), &n.envelope)
 	if err != nil {
-		forgetMemberships()
+		stopWatchingMemberships()
 		n.stop(err)
 		return
 	}
 	due, checkNow := context.WithTimeout(rightsChanged, interval)
-	forgetEnd, forgetAuthority := context.AfterFunc(n.ctx, checkNow), context.AfterFunc(authorityChanged, checkNow)
-	n.work.Add(1)
+	stopWatchingSession, stopWatchingAuthority := context.AfterFunc(n.ctx, checkNow), context.AfterFunc(authorityChanged, checkNow)
+	n.goroutines.Add(1)
 	context.AfterFunc(due, func() {
-		defer n.work.Done()
-		forgetEnd()
-		forgetAuthority()
-		forgetMemberships()
+		defer n.goroutines.Done()
+		stopWatchingSession()
+		stopWatchingAuthority()
+		stopWatchingMemberships()
 		if n.ctx.Err() == nil {
 			n.watchAccess()
 		}

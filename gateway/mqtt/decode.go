@@ -32,7 +32,7 @@ func (d *decoder) require(ok bool, reason string) {
 	}
 }
 
-func (d *decoder) more() bool { return len(d.rest) > 0 }
+func (d *decoder) hasMore() bool { return len(d.rest) > 0 }
 
 func (d *decoder) take(n int) []byte {
 	if n > len(d.rest) {
@@ -130,7 +130,7 @@ func decode(p *packets.Packet, body []byte) error {
 	default:
 		return violation("a client cannot send a packet of this type")
 	}
-	if d.more() {
+	if d.hasMore() {
 		d.fail(malformed("bytes follow the last field"))
 	}
 	return d.err
@@ -191,12 +191,12 @@ func (d *decoder) publish(p *packets.Packet) {
 
 // reason decodes the reason code and the properties of an acknowledgement or of DISCONNECT. A packet may end before either.
 func (d *decoder) reason(p *packets.Packet) {
-	if p.ProtocolVersion != 5 || !d.more() {
+	if p.ProtocolVersion != 5 || !d.hasMore() {
 		return
 	}
 	p.ReasonCode = d.uint8()
 	d.require(allowsReason(p.FixedHeader.Type, p.ReasonCode), "the packet cannot have this reason code")
-	if d.more() {
+	if d.hasMore() {
 		d.properties(p.ProtocolVersion, 1<<p.FixedHeader.Type, &p.Properties)
 	}
 }
@@ -205,8 +205,8 @@ func (d *decoder) reason(p *packets.Packet) {
 func (d *decoder) filters(p *packets.Packet) {
 	p.PacketID = d.packetID()
 	d.properties(p.ProtocolVersion, 1<<p.FixedHeader.Type, &p.Properties)
-	d.require(d.more(), "the packet has no filter")
-	for d.more() {
+	d.require(d.hasMore(), "the packet has no filter")
+	for d.hasMore() {
 		s := packets.Subscription{Filter: d.text()}
 		if p.FixedHeader.Type == packets.Subscribe {
 			d.subscriptionOptions(p, &s)
@@ -228,20 +228,20 @@ func (d *decoder) subscriptionOptions(p *packets.Packet, s *packets.Subscription
 	}
 }
 
-// placeSet is a set of the places where properties stand. It has the bit of each packet type, and the unused bit 0 for the will.
-type placeSet uint16
+// packetTypeSet is a set of the packet types in which a property may appear. The otherwise unused bit 0 stands for the will.
+type packetTypeSet uint16
 
 const (
-	inWill       placeSet = 1
-	inConnect    placeSet = 1 << packets.Connect
-	inPublish    placeSet = 1 << packets.Publish
-	inSubscribe  placeSet = 1 << packets.Subscribe
-	inDisconnect placeSet = 1 << packets.Disconnect
-	inAck        placeSet = 1<<packets.Puback | 1<<packets.Pubrec | 1<<packets.Pubrel | 1<<packets.Pubcomp
+	inWill       packetTypeSet = 1
+	inConnect    packetTypeSet = 1 << packets.Connect
+	inPublish    packetTypeSet = 1 << packets.Publish
+	inSubscribe  packetTypeSet = 1 << packets.Subscribe
+	inDisconnect packetTypeSet = 1 << packets.Disconnect
+	inAck        packetTypeSet = 1<<packets.Puback | 1<<packets.Pubrec | 1<<packets.Pubrel | 1<<packets.Pubcomp
 )
 
-// propertyPlaces says where a client may send each property.
-var propertyPlaces = [...]placeSet{
+// propertyAllowedIn says where a client may send each property.
+var propertyAllowedIn = [...]packetTypeSet{
 	packets.PropPayloadFormat:          inPublish | inWill,
 	packets.PropMessageExpiryInterval:  inPublish | inWill,
 	packets.PropContentType:            inPublish | inWill,
@@ -259,20 +259,20 @@ var propertyPlaces = [...]placeSet{
 	packets.PropReceiveMaximum:         inConnect,
 	packets.PropTopicAliasMaximum:      inConnect,
 	packets.PropTopicAlias:             inPublish,
-	packets.PropUser:                   ^placeSet(0),
+	packets.PropUser:                   ^packetTypeSet(0),
 	packets.PropMaximumPacketSize:      inConnect,
 }
 
 // properties decodes a list of properties. Only MQTT 5 has them.
-func (d *decoder) properties(version byte, place placeSet, to *packets.Properties) {
+func (d *decoder) properties(version byte, place packetTypeSet, to *packets.Properties) {
 	if version != 5 {
 		return
 	}
 	list := decoder{rest: d.take(d.varint())}
 	var seen uint64
-	for list.more() {
+	for list.hasMore() {
 		id := list.uint8()
-		if int(id) >= len(propertyPlaces) || propertyPlaces[id]&place == 0 {
+		if int(id) >= len(propertyAllowedIn) || propertyAllowedIn[id]&place == 0 {
 			list.fail(malformed("a property is unknown, or not allowed in this packet"))
 			break
 		}

@@ -2,7 +2,8 @@ package mqtt
 
 import "github.com/selvedge-db/selvedge/api/mqttstore"
 
-// delay sets aside a message that is not due. It waits in memory only if the session's table of parked messages is full.
+// delay parks a message that is not due yet, by storing a copy with the session. It waits in memory only if the session's table
+// of parked messages is full.
 func (d *dispatcher) delay(f *feed, m *message) {
 	if !d.record.Parked.Add(&f.stream, &m.Message) {
 		d.deferred = append(d.deferred, mqttstore.Deferral{Ref: m.Ref, Due: m.Due})
@@ -10,9 +11,9 @@ func (d *dispatcher) delay(f *feed, m *message) {
 	d.flights.mustSave = true
 }
 
-// fromParked takes the parked messages that are due.
-func (d *dispatcher) fromParked() error {
-	hasRoom := func() bool { return !d.flights.full() && d.flights.takesCopies() && !d.record.Parked.Full() }
+// dispatchParked queues the parked messages that are due for sending.
+func (d *dispatcher) dispatchParked() error {
+	hasRoom := func() bool { return !d.flights.full() && d.flights.hasRoomForCopies() && !d.record.Parked.Full() }
 	for _, f := range d.feeds {
 		if due, found := d.record.Parked.Due(f.stream.ID); !found || due > d.now || !hasRoom() {
 			continue
@@ -31,7 +32,8 @@ func (d *dispatcher) fromParked() error {
 	return nil
 }
 
-// firstDue returns the earliest due time of a delayed message, in Unix milliseconds. Parked ones count only while o has room for their copies.
+// firstDue returns the earliest due time of a delayed message, in Unix milliseconds. Parked messages count only while the
+// in-flight window o has room for their copies.
 func (s *sources) firstDue(o *flights) (due int64, found bool) {
 	for _, d := range s.deferred {
 		if !found || d.Due < due {
@@ -39,7 +41,7 @@ func (s *sources) firstDue(o *flights) (due int64, found bool) {
 		}
 	}
 	for _, f := range s.feeds {
-		if at, ok := s.record.Parked.Due(f.stream.ID); ok && o.takesCopies() && (!found || at < due) {
+		if at, ok := s.record.Parked.Due(f.stream.ID); ok && o.hasRoomForCopies() && (!found || at < due) {
 			due, found = at, true
 		}
 	}

@@ -134,7 +134,7 @@ func TestNewFiltersBeginAtTheEnd(t *testing.T) {
 		p := b.greet(h, "CONNACK 00")
 		p.subscribe("news/a", 1)
 		p.leave()
-		backlog := make([]api.StreamMessage, 2*maxAhead)
+		backlog := make([]api.StreamMessage, 2*maxFlightsBeyondWindow)
 		for i := range backlog {
 			backlog[i] = api.StreamMessage{Key: "a", Payload: []byte("x")}
 		}

@@ -8,13 +8,15 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// dispatcher is the part of a sender's step that turns the messages of its sources into flights. Its work is bounded.
+// dispatcher reads a session's sources and queues the matching messages as flights (outgoing messages, tracked until they are
+// acknowledged). It runs in each step of the sender, and does a bounded amount of work. A feed is the session's reader of one
+// stream.
 type dispatcher struct {
 	*sources
-	flights    *flights
-	persistent bool
-	now        int64     // Unix milliseconds
-	taken      []*flight // new shared flights with QoS 2 of a persistent session
+	flights       *flights
+	persistent    bool
+	now           int64     // Unix milliseconds
+	newSharedQoS2 []*flight // new shared flights with QoS 2 of a persistent session
 }
 
 // maxDeferred limits the messages that wait in memory for their due time. Beyond it the feeds wait too.
@@ -24,23 +26,23 @@ func (d *dispatcher) run() error {
 	for _, f := range d.feeds {
 		f.drained = false
 	}
-	if !d.flights.wantsMore() {
+	if !d.flights.unsentFitWindow() {
 		return nil
 	}
-	d.fromGroups()
-	if err := d.fromDeferred(); err != nil {
+	d.dispatchShared()
+	if err := d.dispatchDeferred(); err != nil {
 		return err
 	}
-	if err := d.fromParked(); err != nil {
+	if err := d.dispatchParked(); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(d.scans, d.mayScan); i >= 0 {
-		return d.fromRetained(i)
+		return d.dispatchRetained(i)
 	}
 	d.rounds++
 	for i := range d.feeds {
 		if f := d.feeds[(i+d.rounds)%len(d.feeds)]; d.mayRead(f) {
-			if err := d.fromFeed(f); err != nil {
+			if err := d.dispatchFeed(f); err != nil {
 				return err
 			}
 		}
@@ -48,15 +50,15 @@ func (d *dispatcher) run() error {
 	return nil
 }
 
-// pending reports, after the flights are sent, whether another step would find more without a signal.
-func (d *dispatcher) pending() bool {
+// hasPendingWork reports, after the flights are sent, whether the sender should run another step without waiting for a signal.
+func (d *dispatcher) hasPendingWork() bool {
 	if len(d.flights.unsent) > 0 {
 		return false // an acknowledgement will open the window
 	}
 	at, deferred := d.firstDue(d.flights)
 	return slices.ContainsFunc(d.scans, d.mayScan) || deferred && at <= d.session.server.clock.WallMs() ||
-		slices.ContainsFunc(d.feeds, func(f *feed) bool { return d.mayRead(f) && f.pending() }) ||
-		d.flights.free() > 0 && d.flights.takesCopies() && slices.ContainsFunc(d.members, func(m *membership) bool { return len(m.messages) > 0 })
+		slices.ContainsFunc(d.feeds, func(f *feed) bool { return d.mayRead(f) && f.hasPending() }) ||
+		d.flights.freeSlots() > 0 && d.flights.hasRoomForCopies() && slices.ContainsFunc(d.members, func(m *membership) bool { return len(m.messages) > 0 })
 }
 
 func (d *dispatcher) mayRead(f *feed) bool {
@@ -87,7 +89,7 @@ func (d *dispatcher) readLimit(f *feed) uint64 {
 	return limit
 }
 
-func (d *dispatcher) fromFeed(f *feed) error {
+func (d *dispatcher) dispatchFeed(f *feed) error {
 	// A barrier can open in the middle of a step. The scans that it held back go first, because fill forgets where they belong.
 	if slices.ContainsFunc(d.scans, func(s mqttstore.Scan) bool { return s.Stream == f.stream.ID && d.mayScan(s) }) {
 		return nil
@@ -122,7 +124,7 @@ func (d *dispatcher) match(f *feed, m *message) (out *flight) {
 		if out == nil {
 			out = &flight{message: m}
 		}
-		d.apply(sub, out)
+		d.applyOptions(sub, out)
 	}
 	return out
 }
@@ -131,7 +133,7 @@ func (d *dispatcher) match(f *feed, m *message) (out *flight) {
 func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool {
 	n := d.session
 	switch {
-	case !m.valid || m.expires <= d.now || !matches(sub.filter, m.topic):
+	case !m.topicValid || m.expires <= d.now || !matches(sub.filter, m.topic):
 		return false
 	case m.Tag.Client == n.tag && sub.group == "" && (sub.NoLocal || n.bridge):
 		return false
@@ -143,8 +145,8 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 	return n.mayReceive(stream, m.topic)
 }
 
-// apply adds the options of a subscription to a flight.
-func (d *dispatcher) apply(sub *subscription, f *flight) {
+// applyOptions adds the options of a subscription to a flight.
+func (d *dispatcher) applyOptions(sub *subscription, f *flight) {
 	f.QoS = max(f.QoS, min(sub.QoS, f.message.qos()))
 	f.Retain = f.Retain || f.message.Tag.Retain && (sub.RetainAsPublished || d.session.bridge)
 	if sub.Identifier != 0 {
@@ -152,7 +154,7 @@ func (d *dispatcher) apply(sub *subscription, f *flight) {
 	}
 }
 
-func (d *dispatcher) fromDeferred() (err error) {
+func (d *dispatcher) dispatchDeferred() (err error) {
 	if len(d.deferred) == 0 {
 		return nil
 	}
@@ -174,8 +176,8 @@ func (d *dispatcher) fromDeferred() (err error) {
 	return err
 }
 
-// fromRetained reads one page of retained messages for d.scans[index].
-func (d *dispatcher) fromRetained(index int) error {
+// dispatchRetained reads one page of retained messages for d.scans[index].
+func (d *dispatcher) dispatchRetained(index int) error {
 	scan := &d.scans[index]
 	f, sub := d.feedOf(scan.Stream), d.find(scan.Filter)
 	var page []mqttstore.Message
@@ -183,7 +185,7 @@ func (d *dispatcher) fromRetained(index int) error {
 	if f != nil && slices.Contains(f.subscriptions, sub) {
 		ctx, cancel := d.session.server.detachedContext()
 		defer cancel()
-		_, prefix := split(literalPrefix(sub.filter), func(name string) bool { return name == f.stream.Name })
+		_, prefix := splitTopic(literalPrefix(sub.filter), func(name string) bool { return name == f.stream.Name })
 		var err error
 		if page, next, err = f.stream.Retained(ctx, prefix, scan.After); err != nil && !errors.Is(err, mqttstore.ErrGone) {
 			return err
@@ -196,7 +198,7 @@ func (d *dispatcher) fromRetained(index int) error {
 			continue
 		}
 		one := &flight{Flight: mqttstore.Flight{Retain: true}, message: m}
-		d.apply(sub, one)
+		d.applyOptions(sub, one)
 		d.flights.add(one)
 	}
 	if scan.After, d.flights.changed = next, true; next == "" {
@@ -205,12 +207,13 @@ func (d *dispatcher) fromRetained(index int) error {
 	return nil
 }
 
-// fromGroups takes shared messages only while the client can get them at once, because other members may be idle.
-func (d *dispatcher) fromGroups() {
+// dispatchShared takes messages of shared subscriptions only while the client can receive them at once, because other members
+// of the group may be idle.
+func (d *dispatcher) dispatchShared() {
 	for round, found := 0, true; found && round < maxInFlight; round++ {
 		found = false
 		for _, from := range d.members {
-			if d.flights.free() == 0 || !d.flights.wantsMore() || d.flights.full() || !d.flights.takesCopies() {
+			if d.flights.freeSlots() == 0 || !d.flights.unsentFitWindow() || d.flights.full() || !d.flights.hasRoomForCopies() {
 				return
 			}
 			select {
@@ -239,9 +242,9 @@ func (d *dispatcher) addShared(from *membership, held *mqttstore.GroupMessage) {
 	}
 	held.Message = mqttstore.Message{} // a flight that is sent keeps no payload
 	f := &flight{message: m, group: held}
-	d.apply(from.subscription, f)
+	d.applyOptions(from.subscription, f)
 	f.Shared = f.QoS == 1
 	if d.flights.add(f); f.QoS == 2 && d.persistent {
-		d.taken = append(d.taken, f)
+		d.newSharedQoS2 = append(d.newSharedQoS2, f)
 	}
 }

@@ -2,10 +2,10 @@
 //
 // # Topics
 //
-// A topic is the key of a message. Topics are in the stream `mqtt`, unless there is a stream with the name of their first level:
-// then that stream has them, and the rest of the topic is the key. So messages that others publish into a stream have topics as
-// well, and a stream of its own gives topics their own rights, retention and consumers. A filter reads every stream that can have its
-// topics, so a subscription goes on when such a stream is created or dropped.
+// A topic is the key of a message. Topics are stored in the stream `mqtt`, unless their first level names another stream: then
+// they are stored there, and the rest of the topic is the key. So messages published over other protocols have topics too, and
+// a dedicated stream gives topics their own rights, retention and consumers. A filter reads every stream that can hold its
+// topics, so a subscription continues when such a stream is created or dropped.
 //
 // # Clients
 //
@@ -39,7 +39,8 @@
 //
 // # Goroutines
 //
-// Each connection has a goroutine that reads. Its publisher has one while messages wait for their commit, its sender one from the first
-// subscription on, and each membership in a shared group one. All end before Serve returns. The connections to a fabric share a hub, with one
-// goroutine that watches for new streams and one tail for each stream with connected subscribers. A delayed will has a goroutine until Server.Close.
+// Each connection has a read goroutine. Its publisher runs a goroutine while messages wait for their commit, and its sender
+// runs one from the first subscription on. Each membership in a shared group adds another. All end before Serve returns. The
+// connections to a fabric share a hub, with one goroutine that watches for new streams and one tail for each stream with
+// connected subscribers. A delayed will has a goroutine until Server.Close.
 package mqtt

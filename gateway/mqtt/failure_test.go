@@ -20,7 +20,7 @@ func (b *broker) sessionOf(client string) *session {
 	b.server.mu.Lock()
 	defer b.server.mu.Unlock()
 	for _, n := range b.server.sessions {
-		if n.client == client {
+		if n.clientID == client {
 			return n
 		}
 	}
@@ -33,9 +33,9 @@ func TestFailedCommitsAreNotAcknowledged(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(_ *testing.T, b *broker) {
 		for _, failure := range []error{api.Fail(api.DeadlineExceeded, "the commit"), api.Fail(api.Internal, "the commit"), context.DeadlineExceeded} {
-			for _, in := range []inboundPacket{{qos: 1, id: 1}, {qos: 2, id: 1}, {release: true, id: 1}} {
+			for _, in := range []inboundPacket{{qos: 1, id: 1}, {qos: 2, id: 1}, {isPubrel: true, id: 1}} {
 				p := b.newPeer(5, "a")
-				b.sessionOf("a").publisher.answer([]inboundPacket{in}, failure)
+				b.sessionOf("a").publisher.sendAcks([]inboundPacket{in}, failure)
 				p.expectEnd("89")
 			}
 		}
@@ -138,14 +138,14 @@ func TestFailedResumeLosesNoMessage(t *testing.T) {
 		_, err := io.WriteString(near, lastingHello(5, "a").raw())
 		must(t, err)
 		n := b.sessionOf("a") // it waits until CONNACK is read
-		n.work.Add(1)         // delays the closing of the session
+		n.goroutines.Add(1)   // delays the closing of the session
 		b.fabric.RefuseWrites("disk", "the disk is full")
 		_, err = io.Copy(io.Discard, near)
 		must(t, err)
 		b.fabric.AllowWrites("disk")
 		writer.publish(flagQoS1, "news/b=1")
 		synctest.Wait()
-		n.work.Done()
+		n.goroutines.Done()
 		<-n.done
 
 		b.greet(lastingHello(5, "a"), "CONNACK 00 present").accept("news/b=1")

@@ -8,25 +8,26 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// feed reads one stream for a client's own subscriptions. It takes new messages from the queue that the stream's tail fills, and older ones from
-// the store. A queue that overflows is dropped, so a slow client delays no other and loses nothing.
+// feed reads one stream for a client's non-shared subscriptions. It takes new messages from a queue, which is filled by the
+// tail (the stream's live reader, shared by all clients), and older ones from the store. A queue that overflows is dropped and
+// its messages are read from the store, so a slow client delays no other and loses nothing.
 type feed struct {
 	mqttstore.Cursor // the messages before its position are handled
 	stream           mqttstore.Stream
 	subscriptions    []*subscription
-	woken            chan<- struct{} // wakes the client's sender
+	wakeup           chan<- struct{} // wakes the client's sender
 	fail             func(error)     // ends the connection
 
 	backlog []*message         // read, and not yet returned by next
 	end     mqttstore.Position // the position after the backlog
-	drained bool               // the backlog came from the queue, so a signal on woken will announce more
+	drained bool               // the backlog came from the queue, so a signal on wakeup will announce more
 	barrier mqttstore.Position // only for the default stream: the other feeds wait until this feed has reached this position
 
 	tail *tail // nil while the feed has no subscription
 	// The following fields are guarded by tail.mu.
 	queue       []*message
 	queuedBytes int
-	until       mqttstore.Position // the queue has all matching messages after this position; earlier ones must be read from the store
+	queueStart  mqttstore.Position // the queue has all matching messages after this position; earlier ones must be read from the store
 }
 
 // maxReadBytes limits what a feed reads ahead from the store.
@@ -75,7 +76,7 @@ func (f *feed) subscribedAt(filter string) uint64 {
 	return max(f.Starts[filter], f.Starts[repeatKey(filter)])
 }
 
-func (f *feed) finishBacklog() { f.backlog, f.Position = nil, later(f.Position, f.end) }
+func (f *feed) finishBacklog() { f.backlog, f.Position = nil, maxPosition(f.Position, f.end) }
 
 // takeQueue makes the queue the backlog, unless the feed must first read older messages from the store. In that case it returns where they end.
 func (f *feed) takeQueue() (until mqttstore.Position, behind bool) {
@@ -84,8 +85,8 @@ func (f *feed) takeQueue() (until mqttstore.Position, behind bool) {
 	}
 	f.tail.mu.Lock()
 	defer f.tail.mu.Unlock()
-	if f.Before(&f.until) {
-		return f.until, true
+	if f.Before(&f.queueStart) {
+		return f.queueStart, true
 	}
 	f.backlog, f.end, f.drained = f.queue, f.tail.position, true
 	if f.queue, f.queuedBytes = nil, 0; len(f.backlog) == 0 {
@@ -116,7 +117,7 @@ func (f *feed) fill() error {
 		return nil // the hub wakes the sender, which removes the feed
 	}
 	if err == nil && !more {
-		f.end = later(end, until) // the last batches may be deleted
+		f.end = maxPosition(end, until) // the last batches may be deleted
 	}
 	if len(f.backlog) == 0 {
 		f.finishBacklog()
@@ -124,12 +125,12 @@ func (f *feed) fill() error {
 	return err
 }
 
-// pending reports whether the feed may have messages that no signal on woken will announce.
-func (f *feed) pending() bool { return f.tail != nil && (len(f.backlog) > 0 || !f.drained) }
+// hasPending reports whether the feed may have messages that no signal on wakeup will announce.
+func (f *feed) hasPending() bool { return f.tail != nil && (len(f.backlog) > 0 || !f.drained) }
 
 // readUpTo makes the feed read from the store up to a position, which its tail may not have reached.
 func (f *feed) readUpTo(end mqttstore.Position) {
 	f.tail.mu.Lock()
 	defer f.tail.mu.Unlock()
-	f.until, f.drained = later(f.until, end), false
+	f.queueStart, f.drained = maxPosition(f.queueStart, end), false
 }

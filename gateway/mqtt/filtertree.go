@@ -9,9 +9,9 @@ type filterNode struct {
 }
 
 // set adds or removes a feed's filter below this node, and reports whether the node is now empty.
-func (n *filterNode) set(path []string, f *feed, wanted bool) (empty bool) {
+func (n *filterNode) set(path []string, f *feed, add bool) (empty bool) {
 	switch {
-	case len(path) > 0 && n.children[path[0]] == nil && !wanted:
+	case len(path) > 0 && n.children[path[0]] == nil && !add:
 	case len(path) > 0:
 		if n.children == nil {
 			n.children = map[string]*filterNode{}
@@ -19,10 +19,10 @@ func (n *filterNode) set(path []string, f *feed, wanted bool) (empty bool) {
 		if n.children[path[0]] == nil {
 			n.children[path[0]] = &filterNode{}
 		}
-		if n.children[path[0]].set(path[1:], f, wanted) {
+		if n.children[path[0]].set(path[1:], f, add) {
 			delete(n.children, path[0])
 		}
-	case wanted:
+	case add:
 		if n.feeds == nil {
 			n.feeds = map[*feed]bool{}
 		}
@@ -33,26 +33,26 @@ func (n *filterNode) set(path []string, f *feed, wanted bool) (empty bool) {
 	return len(n.children) == 0 && len(n.feeds) == 0
 }
 
-// visit finds the feeds whose filters match a topic. It may find a feed more than once. topic holds the levels that remain,
-// and more is false when none does, because an empty string is a valid level.
-func (n *filterNode) visit(topic string, more, atRoot bool, found func(*feed)) {
+// visit finds the feeds whose filters match a topic. It may find a feed more than once. topic holds the levels that remain, and
+// hasLevels is false when none does, because an empty string is a valid level.
+func (n *filterNode) visit(topic string, hasLevels, atRoot bool, found func(*feed)) {
 	wildcards := !atRoot || !strings.HasPrefix(topic, "$") // in MQTT a leading wildcard does not match topics such as $SYS
 	if all := n.children["#"]; all != nil && wildcards {
 		for f := range all.feeds {
 			found(f)
 		}
 	}
-	if !more {
+	if !hasLevels {
 		for f := range n.feeds {
 			found(f)
 		}
 		return
 	}
-	name, rest, more := strings.Cut(topic, "/")
+	name, rest, hasLevels := strings.Cut(topic, "/")
 	if next := n.children[name]; next != nil {
-		next.visit(rest, more, false, found)
+		next.visit(rest, hasLevels, false, found)
 	}
 	if next := n.children["+"]; next != nil && wildcards {
-		next.visit(rest, more, false, found)
+		next.visit(rest, hasLevels, false, found)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// flight is the delivery of one message to a client.
+// flight is an in-flight message: the delivery of one message to a client, until its last acknowledgement.
 type flight struct {
 	mqttstore.Flight
 	message  *message                // nil after it is sent; a later connection loads it again
@@ -26,22 +26,22 @@ type flights struct {
 	unsent       []*flight // in order, including those with QoS 0
 	unsentBytes  int
 	copyBytes    int                       // of the message copies that the flights in byID carry; see maxCopyBytes
-	releases     []release                 // the PUBREL packets that are to be sent
+	releases     []pendingPubrel           // the PUBREL packets that are to be sent
 	resumed      map[mqttstore.Ref]*flight // shared flights of an earlier connection, whose groups may deliver them again
 
 	mustSave bool // a packet that is to be sent depends on state that is not stored
 	changed  bool // the stored state is out of date
 }
 
-type release struct {
+type pendingPubrel struct {
 	id   uint16
 	code byte
 }
 
 // Flights get their ids ahead of the window, so that one commit of a session covers many round trips.
 const (
-	maxAhead       = 256
-	maxUnsentBytes = 1 << 20
+	maxFlightsBeyondWindow = 256
+	maxUnsentBytes         = 1 << 20
 )
 
 // restore continues the flights of an earlier connection.
@@ -52,7 +52,7 @@ func (o *flights) restore(p *mqttstore.Progress) {
 		o.track(f)
 		o.mustSave = o.mustSave || !f.Sent // after a crash the stored flight must show that the client may have it
 		if f.Released {
-			f.inWindow, o.used, o.releases = true, o.used+1, append(o.releases, release{id: f.PacketID})
+			f.inWindow, o.used, o.releases = true, o.used+1, append(o.releases, pendingPubrel{id: f.PacketID})
 			continue
 		}
 		if o.unsent = append(o.unsent, f); f.Shared {
@@ -64,8 +64,8 @@ func (o *flights) restore(p *mqttstore.Progress) {
 	}
 }
 
-// stored returns what a later connection needs. While connected, all flights count as sent, because a crash can follow the send of any.
-func (o *flights) stored(connected bool) []mqttstore.Flight {
+// snapshot returns the flights to store for a later connection. While connected, all count as sent, because any may be sent before a crash.
+func (o *flights) snapshot(connected bool) []mqttstore.Flight {
 	out := make([]mqttstore.Flight, 0, len(o.byID))
 	for _, f := range o.list {
 		one := f.Flight
@@ -87,18 +87,18 @@ func (o *flights) track(f *flight) {
 	o.copyBytes += f.CopyBytes()
 }
 
-// maxCopyBytes limits the flights that carry their content, because each commit of the session writes them.
+// maxCopyBytes limits the total size of flights that carry a copy of their message, because each commit of the session writes the copies.
 const maxCopyBytes = 256 << 10
 
-func (o *flights) takesCopies() bool { return o.copyBytes < maxCopyBytes }
+func (o *flights) hasRoomForCopies() bool { return o.copyBytes < maxCopyBytes }
 
-func (o *flights) free() int { return max(o.window-o.used, 0) }
+func (o *flights) freeSlots() int { return max(o.window-o.used, 0) }
 
-// wantsMore reports whether all unsent flights fit into the window.
-func (o *flights) wantsMore() bool { return len(o.unsent) <= o.free() }
+// unsentFitWindow reports whether all unsent flights fit into the window.
+func (o *flights) unsentFitWindow() bool { return len(o.unsent) <= o.freeSlots() }
 
 func (o *flights) full() bool {
-	return len(o.unsent) >= o.free()+maxAhead || o.unsentBytes >= maxUnsentBytes
+	return len(o.unsent) >= o.freeSlots()+maxFlightsBeyondWindow || o.unsentBytes >= maxUnsentBytes
 }
 
 // add queues a flight, and gives it a packet id if it needs one.
@@ -118,7 +118,7 @@ func (o *flights) pop() *flight {
 	for len(o.unsent) > 0 {
 		f := o.unsent[0]
 		wanted := !f.done && !f.Released
-		if wanted && f.QoS > 0 && o.free() == 0 {
+		if wanted && f.QoS > 0 && o.freeSlots() == 0 {
 			return nil
 		}
 		if o.unsent[0], o.unsent = nil, o.unsent[1:]; f.message != nil {
@@ -141,7 +141,7 @@ func (o *flights) acknowledge(a ack) {
 	f := o.byID[a.id]
 	switch {
 	case f == nil && a.kind == packets.Pubrec && !a.refused:
-		o.releases = append(o.releases, release{a.id, packets.ErrPacketIdentifierNotFound.Code})
+		o.releases = append(o.releases, pendingPubrel{a.id, packets.ErrPacketIdentifierNotFound.Code})
 	case f == nil || !f.Sent:
 	case a.kind == packets.Puback && f.QoS == 1, a.kind == packets.Pubcomp && f.Released, a.kind == packets.Pubrec && f.QoS == 2 && a.refused:
 		o.finish(f)
@@ -152,7 +152,7 @@ func (o *flights) acknowledge(a ack) {
 }
 
 func (o *flights) release(f *flight) {
-	f.Released, o.changed, o.releases = true, true, append(o.releases, release{id: f.PacketID})
+	f.Released, o.changed, o.releases = true, true, append(o.releases, pendingPubrel{id: f.PacketID})
 }
 
 // finish ends a flight and frees its id.

@@ -45,7 +45,7 @@ func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.
 	s.members = append(s.members, m)
 	go func() {
 		defer close(m.ended)
-		if err := m.run(ctx, s.woken); ctx.Err() == nil && !errors.Is(err, mqttstore.ErrGone) {
+		if err := m.run(ctx, s.wakeup); ctx.Err() == nil && !errors.Is(err, mqttstore.ErrGone) {
 			n.stop(err)
 		}
 	}()
@@ -55,26 +55,26 @@ func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.
 // retryInterval is how long a client waits before it tries again to declare a global group in a stream.
 const retryInterval = 30 * time.Second
 
-// planRetry makes the sender refresh its sources after retryInterval.
-func (s *sources) planRetry() {
-	if s.retryPlanned {
+// scheduleRetry makes the sender refresh its sources after retryInterval.
+func (s *sources) scheduleRetry() {
+	if s.retryScheduled {
 		return
 	}
-	s.retryPlanned = true
+	s.retryScheduled = true
 	n := s.session
-	n.work.Go(func() {
+	n.goroutines.Go(func() {
 		timer := n.server.clock.Timer(retryInterval)
 		defer timer.Stop()
 		select {
 		case <-timer.C():
 			s.retryDue.Store(true)
-			signal(s.woken)
+			signal(s.wakeup)
 		case <-n.ctx.Done():
 		}
 	})
 }
 
-func (m *membership) run(ctx context.Context, woken chan<- struct{}) error {
+func (m *membership) run(ctx context.Context, wakeup chan<- struct{}) error {
 	for {
 		next, err := m.group.Next(ctx)
 		if err != nil {
@@ -82,7 +82,7 @@ func (m *membership) run(ctx context.Context, woken chan<- struct{}) error {
 		}
 		select {
 		case m.messages <- next:
-			signal(woken)
+			signal(wakeup)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -8,46 +8,46 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// hub has what the connections to one fabric share. It ends with the last of them.
+// hub holds the state that the connections to one fabric share. It stops when the last of them closes.
 type hub struct {
-	fabric any // its key in Server.hubs
-	store  *mqttstore.Store
-	users  int // guarded by Server.mu
-	ctx    context.Context
-	stop   context.CancelFunc
-	work   sync.WaitGroup
+	fabric     any // its key in Server.hubs
+	store      *mqttstore.Store
+	refs       int // guarded by Server.mu
+	ctx        context.Context
+	stop       context.CancelFunc
+	goroutines sync.WaitGroup
 
-	mu      sync.Mutex
-	tails   map[mqttstore.Stream]*tail
-	lanes   map[api.Envelope]*lane
-	senders map[*sender]bool // those that have a goroutine
+	mu           sync.Mutex
+	tails        map[mqttstore.Stream]*tail
+	commitQueues map[api.Envelope]*commitQueue
+	senders      map[*sender]bool // those that have a goroutine
 }
 
-// useHub returns the hub of a caller's fabric. The caller holds Server.mu.
-func (s *Server) useHub(c *api.Call) *hub {
+// acquireHub returns the hub of a call's fabric, and adds a reference that releaseHub drops. The caller holds Server.mu.
+func (s *Server) acquireHub(c *api.Call) *hub {
 	h := s.hubs[c.Fabric]
 	if h == nil {
-		h = &hub{fabric: c.Fabric, store: mqttstore.New(s.stores, c), tails: map[mqttstore.Stream]*tail{}, lanes: map[api.Envelope]*lane{},
+		h = &hub{fabric: c.Fabric, store: mqttstore.New(s.stores, c), tails: map[mqttstore.Stream]*tail{}, commitQueues: map[api.Envelope]*commitQueue{},
 			senders: map[*sender]bool{}}
 		h.ctx, h.stop = context.WithCancel(context.Background())
-		h.work.Go(h.watchStreams)
+		h.goroutines.Go(h.watchStreams)
 		s.hubs[h.fabric] = h
 	}
-	h.users++
+	h.refs++
 	return h
 }
 
 func (s *Server) releaseHub(h *hub) {
 	s.mu.Lock()
-	h.users--
-	last := h.users == 0
+	h.refs--
+	last := h.refs == 0
 	if last {
 		delete(s.hubs, h.fabric)
 	}
 	s.mu.Unlock()
 	if last {
 		h.stop()
-		h.work.Wait()
+		h.goroutines.Wait()
 	}
 }
 
@@ -58,7 +58,7 @@ func (h *hub) watchStreams() {
 	for {
 		h.mu.Lock()
 		for s := range h.senders {
-			signal(s.woken)
+			signal(s.wakeup)
 		}
 		h.mu.Unlock()
 		select {
@@ -79,28 +79,28 @@ func (h *hub) setSender(s *sender, running bool) {
 	}
 }
 
-// useLane returns the commit queue that all connections with one credential share, regardless of their addresses.
-func (h *hub) useLane(e api.Envelope) *lane {
+// acquireCommitQueue returns the commit queue that all connections with one credential share, regardless of their addresses.
+func (h *hub) acquireCommitQueue(e api.Envelope) *commitQueue {
 	e.Address = ""
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.lanes[e] == nil {
-		h.lanes[e] = &lane{}
+	if h.commitQueues[e] == nil {
+		h.commitQueues[e] = &commitQueue{}
 	}
-	h.lanes[e].users++
-	return h.lanes[e]
+	h.commitQueues[e].refs++
+	return h.commitQueues[e]
 }
 
-func (h *hub) releaseLane(e api.Envelope) {
+func (h *hub) releaseCommitQueue(e api.Envelope) {
 	e.Address = ""
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.lanes[e].users--; h.lanes[e].users == 0 {
-		delete(h.lanes, e)
+	if h.commitQueues[e].refs--; h.commitQueues[e].refs == 0 {
+		delete(h.commitQueues, e)
 	}
 }
 
-// follow adds a feed to the tail of its stream. A new tail begins at end.
+// follow adds a feed (one client's cursor) to the tail (the shared live reader) of its stream. A new tail begins at end.
 func (h *hub) follow(f *feed, end mqttstore.Position) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -111,7 +111,7 @@ func (h *hub) follow(f *feed, end mqttstore.Position) {
 	t := &tail{stream: f.stream, stop: stop, position: end}
 	t.add(f)
 	h.tails[f.stream] = t
-	h.work.Go(func() { t.run(ctx) })
+	h.goroutines.Go(func() { t.run(ctx) })
 }
 
 // unfollow removes a feed without filters from its tail. The tail ends with its last feed.

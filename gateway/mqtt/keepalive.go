@@ -6,9 +6,9 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// limitWait enforces the keep-alive until end is called. The read loop calls it before it blocks behind a write, because no read deadline
+// enforceKeepAlive enforces the keep-alive until end is called. The read loop calls it before it blocks behind a write, because no read deadline
 // detects a lost client during that time.
-func (n *session) limitWait() (end func()) {
+func (n *session) enforceKeepAlive() (end func()) {
 	if n.idleTimeout == 0 {
 		return func() {}
 	}

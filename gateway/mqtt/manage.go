@@ -11,32 +11,32 @@ import (
 // storedSessions implements api.MQTTSessions. It goes through the hub, because a fabric has one store, which knows the connected clients.
 type storedSessions struct{ server *Server }
 
-func (m storedSessions) hub(c *api.Call) *hub {
+func (m storedSessions) acquireHub(c *api.Call) *hub {
 	m.server.mu.Lock()
 	defer m.server.mu.Unlock()
-	return m.server.useHub(c)
+	return m.server.acquireHub(c)
 }
 
 func (m storedSessions) List(ctx context.Context, c *api.Call, stream, only string, limit int) ([]api.SubscriptionInfo, error) {
-	h := m.hub(c)
+	h := m.acquireHub(c)
 	defer m.server.releaseHub(h)
 	return h.store.List(ctx, stream, only, limit)
 }
 
 func (m storedSessions) Count(c *api.Call, stream string) (int, error) {
-	h := m.hub(c)
+	h := m.acquireHub(c)
 	defer m.server.releaseHub(h)
 	return h.store.Count(stream)
 }
 
 func (m storedSessions) Remove(ctx context.Context, c *api.Call, stream, name string) error {
-	h := m.hub(c)
+	h := m.acquireHub(c)
 	defer m.server.releaseHub(h)
 	return h.store.Remove(ctx, stream, name)
 }
 
 func (m storedSessions) Move(ctx context.Context, c *api.Call, stream, name, to string) error {
-	h := m.hub(c)
+	h := m.acquireHub(c)
 	defer m.server.releaseHub(h)
 	return h.store.Move(ctx, stream, name, to)
 }

@@ -93,7 +93,7 @@ func TestSessionsBeyondTheListAreCountedAndMoved(t *testing.T) {
 			b.publish(client)
 		}
 		b.expectSessions("news", "c/0/3 d/0/4 e/0/5")
-		if more, err := b.service.Sessions.Unlisted(b.call(rootKey), "news"); more != 2 || err != nil {
+		if more, err := b.service.Sessions.CountUnlisted(b.call(rootKey), "news"); more != 2 || err != nil {
 			t.Errorf("%d sessions are not listed (%v), want 2", more, err)
 		}
 		must(t, streams.SkipBacklog(t.Context(), b.call(rootKey), "news", last, api.FromLatest))
@@ -118,7 +118,7 @@ func TestTicketHasFewSessions(t *testing.T) {
 		for i := range 100 {
 			b.connect(strconv.Itoa(i), ticket, 3600).cut()
 		}
-		if got := b.dial("more", keyUser, ticket, 3600).next(); got.ReasonCode != packets.ErrQuotaExceeded.Code {
+		if got := b.dial("more", apiKeyUser, ticket, 3600).next(); got.ReasonCode != packets.ErrQuotaExceeded.Code {
 			t.Errorf("one more session is answered with %+v", got)
 		}
 		b.connect("more", b.vehicleTicket("b"), 3600)

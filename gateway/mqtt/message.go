@@ -14,7 +14,7 @@ import (
 type message struct {
 	mqttstore.Message
 	topic      string
-	valid      bool                // a PUBLISH can have the topic; publishers over HTTP can use any key
+	topicValid bool                // a PUBLISH can have the topic; publishers over HTTP can use any key
 	properties *packets.Properties // nil for none
 	expires    int64               // Unix milliseconds; math.MaxInt64 for never
 	size       int
@@ -22,7 +22,7 @@ type message struct {
 
 // newMessage copies a message out of its batch, so that a queue does not keep whole batches in memory.
 func newMessage(stored *mqttstore.Message, topic string) *message {
-	m := &message{Message: stored.Clone(), topic: topic, valid: validTopic(topic), expires: math.MaxInt64, size: len(topic) + stored.Size()}
+	m := &message{Message: stored.Clone(), topic: topic, topicValid: validTopic(topic), expires: math.MaxInt64, size: len(topic) + stored.Size()}
 	if properties := stored.Properties(); !properties.IsNull() {
 		m.properties = new(packets.Properties)
 		setProperties(m.properties, properties, 0)
@@ -42,7 +42,7 @@ func (m *message) qos() byte {
 	return 2
 }
 
-// appendPublish appends the PUBLISH of a flight. The caller holds the lock for writing, and p is scratch space.
+// appendPublish appends the PUBLISH of an in-flight message. The caller holds writeMu, and p is scratch space.
 func (n *session) appendPublish(to *bytes.Buffer, p *packets.Packet, f *flight, now int64) error {
 	m := f.message
 	p.FixedHeader = packets.FixedHeader{Type: packets.Publish, Qos: f.QoS, Dup: f.Sent, Retain: f.Retain}

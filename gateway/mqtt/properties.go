@@ -13,21 +13,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These are the names under which a stream stores the standard properties of MQTT 5. User properties keep their own names, and the last of a name
-// counts.
+// These are the names under which a stream stores the standard properties of MQTT 5. User properties keep their own names; if a
+// name is repeated, its last value wins.
 const (
 	contentType     = "mqtt-content-type"
 	responseTopic   = "mqtt-response-topic"
 	correlationData = "mqtt-correlation-data" // in base64
 	payloadFormat   = "mqtt-payload-format"   // 0 or 1
 	expiresAt       = "mqtt-expires"          // Unix milliseconds
-	// userProperties has all user properties as a JSON array of [name, value]. It is stored only if their names do not restore them, because
-	// the members of an object are sorted and distinct.
+	// userProperties holds all user properties as a JSON array of [name, value]. It is stored only if object members, which are
+	// sorted and distinct, cannot represent them exactly.
 	userProperties = "mqtt-user-properties"
 )
 
-// reservedProperty reports whether a stored property has a meaning for the server, so that no user property may be stored under its name.
-func reservedProperty(name string) bool {
+// isReservedProperty reports whether a stored property has a meaning for the server, so that no user property may be stored under its name.
+func isReservedProperty(name string) bool {
 	switch name {
 	case contentType, responseTopic, correlationData, payloadFormat, expiresAt, userProperties:
 		return true
@@ -44,7 +44,7 @@ func propertiesOf(packet *packets.Packet, now int64) value.Value {
 	}
 	needsList := false
 	for i, u := range p.User {
-		reserved := reservedProperty(u.Key)
+		reserved := isReservedProperty(u.Key)
 		if !reserved {
 			add(u.Key, u.Val)
 		}
@@ -110,7 +110,7 @@ func setProperties(p *packets.Properties, from value.Value, now int64) (expired 
 			p.ResponseTopic = text
 		case m.Name == payloadFormat && (text == "0" || text == "1"):
 			p.PayloadFormat, p.PayloadFormatFlag = text[0]-'0', true
-		case !reservedProperty(m.Name) && !listed[m.Name] && validString(m.Name):
+		case !isReservedProperty(m.Name) && !listed[m.Name] && validString(m.Name):
 			p.User = append(p.User, packets.UserProperty{Key: m.Name, Val: text})
 		}
 	}

@@ -35,7 +35,7 @@ type protocolState struct {
 	// a WebSocket also reports its deadlines as context.Canceled.
 	locationCtx context.Context
 
-	// The following fields belong to the holder of the lock for writing.
+	// The following fields are guarded by session.writeMu.
 	phase      phase
 	sendLimit  uint32 // the client's Maximum Packet Size; 0 for none
 	outAliases outboundAliases
@@ -160,10 +160,10 @@ func (n *session) isTimeout(err error) bool {
 // handleDisconnect handles DISCONNECT. Only the reason code 0 discards the will.
 func (n *session) handleDisconnect(p *packets.Packet) error {
 	if p.Properties.SessionExpiryIntervalFlag {
-		if n.expires == 0 && p.Properties.SessionExpiryInterval > 0 {
+		if n.expirySeconds == 0 && p.Properties.SessionExpiryInterval > 0 {
 			return violation("DISCONNECT cannot extend a session whose expiry was 0")
 		}
-		n.expires = p.Properties.SessionExpiryInterval
+		n.expirySeconds = p.Properties.SessionExpiryInterval
 	}
 	if p.ReasonCode == packets.CodeDisconnect.Code {
 		n.will = nil

@@ -14,12 +14,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// messageOverhead is what a message counts beyond its payload, in queues and for the tenant.
+// messageOverhead is the bytes charged for each message in addition to its payload, in queue limits and in the tenant's usage.
 const messageOverhead = 256
 
 // publication converts a packet to a message of a stream.
 func (n *session) publication(p *packets.Packet) (out api.Publication, code packets.Code) {
-	if !validTopic(p.TopicName) || reservedTopic(p.TopicName, n.client) {
+	if !validTopic(p.TopicName) || isReservedTopic(p.TopicName, n.clientID) {
 		return out, packets.ErrTopicNameInvalid
 	}
 	out.Stream, out.Key = n.split(p.TopicName)
@@ -64,7 +64,7 @@ func jsonEndings(first byte) string {
 
 // split finds the stream of a topic or filter among those that exist for the caller.
 func (n *session) split(topic string) (stream, key string) {
-	return split(topic, func(name string) bool { return api.StreamsOf(n.server.service).Exists(&n.call, name) })
+	return splitTopic(topic, func(name string) bool { return api.StreamsOf(n.server.service).Exists(&n.call, name) })
 }
 
 // retryWhileRateLimited retries while a rate limit refuses the attempt, because a client would treat the refusal as final. If the connection ends
@@ -92,18 +92,18 @@ type transaction struct {
 	records  []mqttstore.Record
 }
 
-// A lane merges the transactions of connections that have one credential, and so the same rights. Transactions that arrive during a commit share
-// the next one.
-type lane struct {
+// commitQueue merges the transactions of connections that have the same credential, and so the same rights (group commit).
+// Transactions that arrive during a commit share the next one.
+type commitQueue struct {
 	queue combine.Queue[*transaction]
-	users int // guarded by hub.mu
+	refs  int // guarded by hub.mu
 }
 
 // commit publishes messages, possibly as the request of another connection. alone reports that they had a transaction of their own.
-func (l *lane) commit(n *session, t *transaction) (alone bool, err error) {
-	size, least := 0, maxQueuedBytes/n.server.service.Limits().Streams.Messages+1 // a minimum size also limits the number of messages
+func (l *commitQueue) commit(n *session, t *transaction) (alone bool, err error) {
+	size, minSize := 0, maxQueuedBytes/n.server.service.Limits().Streams.Messages+1 // a minimum size also limits the number of messages
 	for i := range t.messages {
-		size += max(len(t.messages[i].Key)+len(t.messages[i].Payload), least)
+		size += max(len(t.messages[i].Key)+len(t.messages[i].Payload), minSize)
 	}
 	return l.queue.Do(t, size, maxQueuedBytes, func(parts []*transaction) error {
 		if len(parts) == 1 {
@@ -148,7 +148,7 @@ func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) er
 		r.Call.Received(len(m.Payload) + messageOverhead)
 		// A stream may have been created or dropped while the message was queued.
 		topic := topicOf(m.Stream, m.Key)
-		if stream, key := split(topic, exists); stream != m.Stream && topicOf(stream, key) == topic {
+		if stream, key := splitTopic(topic, exists); stream != m.Stream && topicOf(stream, key) == topic {
 			m.Stream, m.Key = stream, key
 		}
 		if i > 0 && m.Stream == t.messages[i-1].Stream && m.Key == t.messages[i-1].Key {

@@ -17,15 +17,15 @@ import (
 
 // inboundPacket is a PUBLISH or PUBREL of a client.
 type inboundPacket struct {
-	message api.Publication
-	topic   string
-	release bool // it is a PUBREL
-	qos     byte
-	id      uint16
-	size    int
-	digest  uint64 // a hash of the topic and the payload; only with QoS 2
-	refusal error
-	ignored bool // it is acknowledged, and not published
+	message  api.Publication
+	topic    string
+	isPubrel bool // it is a PUBREL
+	qos      byte
+	id       uint16
+	size     int
+	digest   uint64 // a hash of the topic and the payload; only with QoS 2
+	refusal  error
+	ignored  bool // it is acknowledged, and not published
 }
 
 // publisher commits and answers a client's PUBLISH and PUBREL packets in the order of their arrival. Packets that arrive during a commit share
@@ -35,15 +35,15 @@ type publisher struct {
 	stored   *mqttstore.Session
 	dequeued chan struct{} // signalled when the goroutine takes the queue or ends
 
-	mu      sync.Mutex
-	queue   []inboundPacket
-	bytes   int
-	burst   int // the recent length of the queue, with which the next one is allocated
-	running bool
-	pongAt  time.Duration // monotonic; when a blocked reader sends PINGRESP; 0 if it has not waited since the goroutine began
+	mu            sync.Mutex
+	queue         []inboundPacket
+	bytes         int
+	queueSizeHint int // the recent length of the queue, with which the next one is allocated
+	running       bool
+	pongAt        time.Duration // monotonic; when a blocked reader sends PINGRESP; 0 if it has not waited since the goroutine began
 
 	// The following fields belong to the goroutine.
-	lane *lane
+	commitQueue *commitQueue
 	// unreleased has the digests of the QoS 2 messages without a PUBREL. A client that has lost its state reuses an id without releasing it, so
 	// only a message with the same digest is a duplicate.
 	unreleased map[uint16]uint64
@@ -58,8 +58,8 @@ func newPublisher(n *session, stored *mqttstore.Session) *publisher {
 }
 
 func (p *publisher) close() {
-	if p.lane != nil {
-		p.session.hub.releaseLane(p.session.envelope)
+	if p.commitQueue != nil {
+		p.session.hub.releaseCommitQueue(p.session.envelope)
 	}
 }
 
@@ -86,12 +86,12 @@ func (p *publisher) enqueue(in *inboundPacket) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.queue == nil {
-		p.queue = make([]inboundPacket, 0, p.burst)
+		p.queue = make([]inboundPacket, 0, p.queueSizeHint)
 	}
 	p.queue, p.bytes = append(p.queue, *in), p.bytes+in.size
 	if !p.running {
 		p.running = true
-		p.session.work.Go(p.run)
+		p.session.goroutines.Go(p.run)
 	}
 	return nil
 }
@@ -138,8 +138,8 @@ func (p *publisher) await(condition func() bool) error {
 }
 
 func (p *publisher) run() {
-	if p.lane == nil {
-		p.lane = p.session.hub.useLane(p.session.envelope)
+	if p.commitQueue == nil {
+		p.commitQueue = p.session.hub.acquireCommitQueue(p.session.envelope)
 	}
 	for {
 		p.mu.Lock()
@@ -147,7 +147,7 @@ func (p *publisher) run() {
 		if p.queue, p.bytes, p.running = nil, 0, list != nil; list == nil {
 			p.pongAt = 0
 		} else {
-			p.burst = max(len(list), p.burst*3/4)
+			p.queueSizeHint = max(len(list), p.queueSizeHint*3/4)
 		}
 		p.mu.Unlock()
 		signal(p.dequeued)
@@ -165,16 +165,17 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// publish commits and answers packets. A refusal concerns a whole transaction, so publish then halves it until it has found the refused messages.
-func (p *publisher) publish(list []inboundPacket, useLane bool) {
+// publish commits and acknowledges packets. A refusal fails the whole transaction, so publish then bisects it to find the
+// refused messages. useSharedQueue lets the commit merge with those of other connections.
+func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
 	if p.failed {
 		return
 	}
 	n := p.session
-	messages, unreleased := p.plan(list)
+	messages, unreleased := p.selectMessages(list)
 	alone := true
 	err := retryWhileRateLimited(n.ctx, n.server.clock, func() (err error) {
-		alone, err = p.commit(messages, unreleased, useLane)
+		alone, err = p.commit(messages, unreleased, useSharedQueue)
 		return err
 	})
 	if err == nil && unreleased != nil {
@@ -182,7 +183,7 @@ func (p *publisher) publish(list []inboundPacket, useLane bool) {
 	}
 	switch {
 	case err == nil, len(messages) == 0, api.AsError(err).Status >= http.StatusInternalServerError:
-		p.answer(list, err)
+		p.sendAcks(list, err)
 	case !alone:
 		p.publish(list, false)
 	case len(messages) > 1:
@@ -191,17 +192,17 @@ func (p *publisher) publish(list []inboundPacket, useLane bool) {
 	default:
 		in := messages[0]
 		_, reason := n.loggable(in, err)
-		n.server.log.Debug("a message of an MQTT client was refused", "client", n.client, "stream", in.message.Stream, "error", reason)
+		n.server.log.Debug("a message of an MQTT client was refused", "client", n.clientID, "stream", in.message.Stream, "error", reason)
 		// A bridge of MQTT 3 announces itself by default, and a refusal would close its connection.
-		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.client); !in.ignored {
+		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.clientID); !in.ignored {
 			in.refusal = err
 		}
 		p.publish(list, false)
 	}
 }
 
-// plan returns the packets whose messages are to be published, and the next value of p.unreleased, which is nil if that does not change.
-func (p *publisher) plan(list []inboundPacket) (messages []*inboundPacket, changed map[uint16]uint64) {
+// selectMessages returns the packets whose messages are to be published, and the next value of p.unreleased, which is nil if that does not change.
+func (p *publisher) selectMessages(list []inboundPacket) (messages []*inboundPacket, changed map[uint16]uint64) {
 	ids, messages := p.unreleased, make([]*inboundPacket, 0, len(list))
 	edit := func() map[uint16]uint64 {
 		if changed == nil {
@@ -220,9 +221,9 @@ func (p *publisher) plan(list []inboundPacket) (messages []*inboundPacket, chang
 		switch {
 		case in.refusal != nil && p.endsConnection(in, codeOf(in.refusal)):
 			return messages, changed
-		case in.release && used:
+		case in.isPubrel && used:
 			delete(edit(), in.id)
-		case in.release, in.refusal != nil, in.ignored, in.qos == 2 && used && digest == in.digest:
+		case in.isPubrel, in.refusal != nil, in.ignored, in.qos == 2 && used && digest == in.digest:
 		case in.qos == 2:
 			edit()[in.id] = in.digest
 			messages = append(messages, in)
@@ -234,7 +235,7 @@ func (p *publisher) plan(list []inboundPacket) (messages []*inboundPacket, chang
 }
 
 // commit stores messages and the unreleased ids in one transaction, so that a crash cannot make a message of QoS 2 look new.
-func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint64, useLane bool) (alone bool, err error) {
+func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint64, useSharedQueue bool) (alone bool, err error) {
 	storeIDs := unreleased != nil && p.stored.Persistent
 	if len(messages) == 0 {
 		if storeIDs {
@@ -252,8 +253,8 @@ func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint
 	if p.session.server.firstPlaced(&p.session.call, t) != nil {
 		return true, p.commitPlaced(t, unreleased)
 	}
-	if useLane {
-		return p.lane.commit(p.session, t)
+	if useSharedQueue {
+		return p.commitQueue.commit(p.session, t)
 	}
 	return true, p.session.commit(t)
 }
@@ -261,7 +262,7 @@ func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint
 // endsConnection reports whether a refusal closes the connection, after which the client sends the packet again. MQTT 3 has no other way.
 func (p *publisher) endsConnection(in *inboundPacket, code packets.Code) bool {
 	if in.qos == 0 {
-		return in.release
+		return in.isPubrel
 	}
 	return p.session.version < 5 || code == packets.ErrServerBusy || code == packets.ErrServerShuttingDown || code == packets.ErrReceiveMaximum
 }
@@ -276,8 +277,8 @@ func failureCode(failure error) packets.Code {
 	return packets.ErrServerBusy
 }
 
-// answer acknowledges packets in one write. failure is the error of their transaction.
-func (p *publisher) answer(list []inboundPacket, failure error) {
+// sendAcks acknowledges packets in one write. failure is the error of their transaction.
+func (p *publisher) sendAcks(list []inboundPacket, failure error) {
 	n := p.session
 	var fatal error
 	var accepted, refused int64
@@ -295,11 +296,11 @@ func (p *publisher) answer(list []inboundPacket, failure error) {
 					p.logFatalRefusal(in)
 					break
 				}
-			} else if !in.release {
+			} else if !in.isPubrel {
 				accepted++
 			}
 			ack.FixedHeader.Type, ack.PacketID, ack.ReasonCode = ackType(in), in.id, code.Code
-			if err == nil && (in.qos > 0 || in.release) {
+			if err == nil && (in.qos > 0 || in.isPubrel) {
 				err = n.encodeNext(to, &ack)
 			}
 		}
@@ -324,13 +325,13 @@ func (p *publisher) logFatalRefusal(in *inboundPacket) {
 	if second := s.clock.WallMs() / 1000; s.refusalLoggedAt.Swap(second) != second {
 		topic, reason := n.loggable(in, in.refusal)
 		s.log.Warn("a refused message closes the connection of an MQTT 3 client, and blocks its later messages while it sends that one again",
-			"client", n.client, "topic", topic, "error", reason)
+			"client", n.clientID, "topic", topic, "error", reason)
 	}
 }
 
 func ackType(in *inboundPacket) byte {
 	switch {
-	case in.release:
+	case in.isPubrel:
 		return packets.Pubcomp
 	case in.qos == 2:
 		return packets.Pubrec

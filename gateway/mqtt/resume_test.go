@@ -183,7 +183,7 @@ func TestSessionsAreLimited(t *testing.T) {
 			d.expectSubscribe("news/#", 1)
 			d.cut()
 		}
-		b.dial("more", keyUser, ann, 60).expectCode(packets.ErrQuotaExceeded)
+		b.dial("more", apiKeyUser, ann, 60).expectCode(packets.ErrQuotaExceeded)
 		b.connect("clean", ann, 0)
 		if b.connect("lamp2", bob, 60).resumed {
 			t.Error("another credential has resumed the session")
@@ -191,7 +191,7 @@ func TestSessionsAreLimited(t *testing.T) {
 		time.Sleep(2 * time.Minute) // virtual time
 		b.connect("new0", ann, 60)
 		b.connect("new1", ann, 60)
-		b.dial("more", keyUser, ann, 60).expectCode(packets.ErrQuotaExceeded)
+		b.dial("more", apiKeyUser, ann, 60).expectCode(packets.ErrQuotaExceeded)
 		if !b.connect("lamp2", ann, 60).resumed {
 			t.Error("the session that has not expired is gone")
 		}

@@ -2,8 +2,9 @@ package mqtt
 
 import "github.com/selvedge-db/selvedge/api"
 
-// A client with topic patterns passes the checks of package api for every stream that can hold one of its topics. The functions of this
-// file keep it within its patterns, so every topic and every filter must pass one of them.
+// Topic patterns are the filters in a client's roles that say which topics it may use. Package api admits such a client to
+// every stream that can hold one of its topics. The functions of this file keep it within its patterns, so every topic and
+// every filter must pass one of them.
 
 // authorizePublish checks that the caller of a request may publish a message.
 func authorizePublish(r *api.Request, m *api.Publication) error {

@@ -17,13 +17,13 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// origin says where a client connects from.
-type origin struct {
+// clientAddress says where a client connects from.
+type clientAddress struct {
 	address netip.AddrPort
-	local   bool // it is a program on the machine that accepted the connection, and no web page
+	local   bool // it is a program, not a web page, on the machine that accepted the connection
 }
 
-func (o origin) host() string { return o.address.Addr().Unmap().String() }
+func (o clientAddress) host() string { return o.address.Addr().Unmap().String() }
 
 // notLocalMarker precedes the forwarded CONNECT of a client that is not local, because the address does not show that for a web page.
 // No packet begins with this byte.
@@ -42,11 +42,11 @@ func (n *session) readConnect() (first *packets.Packet, replay []byte, err error
 	if routes.Follower() {
 		if head, err := n.in.Peek(1); err == nil && head[0] == notLocalMarker {
 			_, _ = n.in.Discard(1)
-			n.origin.local = false
+			n.peer.local = false
 		}
 	}
 	in := &recordingReader{from: n.in}
-	if !n.origin.local {
+	if !n.peer.local {
 		in.recorded = []byte{notLocalMarker}
 	}
 	first, err = read(in, 0, maxConnectBytes)
@@ -76,11 +76,11 @@ func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()
 			n.attachment = newAttachment(lifetime, func() { release(); leave() }, shutDown)
 			return nil
 		}
-		var elsewhere *routing.Elsewhere
+		var elsewhere *routing.WrongMachineError
 		if !errors.As(err, &elsewhere) || routes.Follower() {
 			break
 		}
-		conn := &replayedConn{Conn: n.conn, in: io.MultiReader(bytes.NewReader(replay), n.in), client: n.origin.address}
+		conn := &replayedConn{Conn: n.conn, in: io.MultiReader(bytes.NewReader(replay), n.in), client: n.peer.address}
 		if routes.Peers().ForwardMQTT(n.ctx, conn, elsewhere.Machine) {
 			return errForwarded
 		}
@@ -98,7 +98,7 @@ func (n *session) identify(ctx context.Context, p *packets.ConnectParams) (routi
 	if envelope.Region != "" {
 		scope = region.FabricName(scope, envelope.Region)
 	}
-	r := api.Request{Operation: &identifyOperation, Envelope: &envelope, Call: new(api.Call), Peer: n.origin.host(), NotFoundIsRefusal: true}
+	r := api.Request{Operation: &identifyOperation, Envelope: &envelope, Call: new(api.Call), Peer: n.peer.host(), NotFoundIsRefusal: true}
 	err := n.server.service.Open(ctx, &r)
 	r.Close(err)
 	return routing.Fabric{Tenant: r.Call.Tenant, Name: scope}, err
@@ -129,7 +129,7 @@ func (n *session) detach() {
 type attachment struct {
 	lifetime context.Context
 	leave    func()
-	users    atomic.Int32
+	refs     atomic.Int32
 }
 
 func newAttachment(lifetime context.Context, leave, onMove func()) *attachment {
@@ -141,12 +141,12 @@ func newAttachment(lifetime context.Context, leave, onMove func()) *attachment {
 
 func (a *attachment) retain() {
 	if a != nil {
-		a.users.Add(1)
+		a.refs.Add(1)
 	}
 }
 
 func (a *attachment) release() {
-	if a != nil && a.users.Add(-1) == 0 {
+	if a != nil && a.refs.Add(-1) == 0 {
 		a.leave()
 	}
 }

@@ -117,7 +117,7 @@ func TestRouteKeepsTheOrigin(t *testing.T) {
 	t.Parallel()
 	for _, local := range []bool{true, false} {
 		inBubble(t, func(t *testing.T, b *broker) {
-			d, from := addDelegate(b), origin{netip.MustParseAddrPort("127.0.0.1:1234"), local}
+			d, from := addDelegate(b), clientAddress{netip.MustParseAddrPort("127.0.0.1:1234"), local}
 			near, far := net.Pipe()
 			defer b.serving.Wait()
 			defer near.Close()
@@ -129,8 +129,8 @@ func TestRouteKeepsTheOrigin(t *testing.T) {
 				t.Fatal("the delegate has no session")
 			}
 			for _, n := range d.server.sessions {
-				if chain := n.conn.(certifiedConn).PeerCertificates(); n.origin != from || n.envelope.Local != local || len(chain) != 1 {
-					t.Errorf("a client from %v arrives from %v with %d certificates", from, n.origin, len(chain))
+				if chain := n.conn.(certifiedConn).PeerCertificates(); n.peer != from || n.envelope.Local != local || len(chain) != 1 {
+					t.Errorf("a client from %v arrives from %v with %d certificates", from, n.peer, len(chain))
 				}
 			}
 		})

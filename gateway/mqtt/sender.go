@@ -19,7 +19,7 @@ import (
 type sender struct {
 	session *session
 	stored  *mqttstore.Session
-	woken   chan struct{}
+	wakeup  chan struct{}
 	started bool // belongs to the goroutine that reads
 
 	acksMu sync.Mutex
@@ -48,9 +48,9 @@ const (
 )
 
 func newSender(n *session, stored *mqttstore.Session, window int) *sender {
-	s := &sender{session: n, stored: stored, woken: make(chan struct{}, 1), lock: make(chan struct{}, 1), flights: flights{window: window},
+	s := &sender{session: n, stored: stored, wakeup: make(chan struct{}, 1), lock: make(chan struct{}, 1), flights: flights{window: window},
 		checkpointAt: n.server.clock.Monotonic() + checkpointInterval}
-	s.sources = sources{session: n, store: n.hub.store, record: stored, woken: s.woken, window: window}
+	s.sources = sources{session: n, store: n.hub.store, record: stored, wakeup: s.wakeup, window: window}
 	s.sources.restore(stored)
 	s.flights.restore(&stored.Progress)
 	stored.Progress = mqttstore.Progress{}
@@ -62,7 +62,7 @@ func (s *sender) resume() error {
 	if len(s.sources.subscriptions)+len(s.flights.list) == 0 {
 		return nil
 	}
-	return s.change(func(ctx context.Context) error {
+	return s.withLock(func(ctx context.Context) error {
 		n := s.session
 		for _, sub := range s.sources.subscriptions {
 			// This audits a subscription that the client has lost the right to. It stays stored, and refresh reads nothing for it.
@@ -73,9 +73,9 @@ func (s *sender) resume() error {
 	})
 }
 
-// change lets the read loop modify the sender's state between two steps.
-func (s *sender) change(run func(context.Context) error) error {
-	endWait := s.session.limitWait()
+// withLock lets the read loop modify the sender's state between two steps.
+func (s *sender) withLock(run func(context.Context) error) error {
+	endWait := s.session.enforceKeepAlive()
 	s.lock <- struct{}{}
 	endWait()
 	defer func() { <-s.lock }()
@@ -89,9 +89,9 @@ func (s *sender) wake() {
 	if !s.started {
 		s.started = true
 		s.session.hub.setSender(s, true)
-		s.session.work.Go(s.run)
+		s.session.goroutines.Go(s.run)
 	}
-	signal(s.woken)
+	signal(s.wakeup)
 }
 
 // handleAck queues an acknowledgement, because the reader must not wait for a step that waits for the client to read.
@@ -128,7 +128,7 @@ func (s *sender) run() {
 	}
 	for {
 		select {
-		case <-s.woken:
+		case <-s.wakeup:
 		case <-fired:
 			armedFor = 0
 		case <-n.ctx.Done():
@@ -157,9 +157,9 @@ func (s *sender) step() error {
 	}
 	s.applyAcks()
 	if s.sources.retryDue.Swap(false) {
-		s.sources.retryPlanned, s.sources.version = false, nil
+		s.sources.retryScheduled, s.sources.version = false, nil
 	}
-	if s.sources.outdated() {
+	if s.sources.needsRefresh() {
 		ctx, cancel := s.session.server.detachedContext()
 		defer cancel()
 		if err := s.sources.refresh(ctx); err != nil {
@@ -168,8 +168,8 @@ func (s *sender) step() error {
 	}
 	d := dispatcher{sources: &s.sources, flights: &s.flights, persistent: s.stored.Persistent, now: s.session.server.clock.WallMs()}
 	err := d.run()
-	if len(d.taken) > 0 {
-		err = errors.Join(err, s.take(d.taken))
+	if len(d.newSharedQoS2) > 0 {
+		err = errors.Join(err, s.claimShared(d.newSharedQoS2))
 	}
 	if err == nil {
 		err = s.saveIfDue()
@@ -177,14 +177,14 @@ func (s *sender) step() error {
 	if err == nil {
 		err = s.send()
 	}
-	if err == nil && d.pending() {
-		signal(s.woken)
+	if err == nil && d.hasPendingWork() {
+		signal(s.wakeup)
 	}
 	return err
 }
 
-// take moves shared messages with QoS 2 from their groups to the session, because no other client may get one that was possibly sent to this one.
-func (s *sender) take(list []*flight) error {
+// claimShared moves shared messages with QoS 2 from their groups to the session, because no other client may get one that was possibly sent to this one.
+func (s *sender) claimShared(list []*flight) error {
 	messages := make([]*mqttstore.GroupMessage, len(list))
 	for i, f := range list {
 		messages[i], f.group = f.group, nil
@@ -204,7 +204,7 @@ func (s *sender) take(list []*flight) error {
 }
 
 func (s *sender) progress(connected bool) *mqttstore.Progress {
-	p := &mqttstore.Progress{LastID: s.flights.lastID, Flights: s.flights.stored(connected), Deferred: s.sources.deferred, Scans: s.sources.scans}
+	p := &mqttstore.Progress{LastID: s.flights.lastID, Flights: s.flights.snapshot(connected), Deferred: s.sources.deferred, Scans: s.sources.scans}
 	for _, f := range s.sources.feeds {
 		p.Cursors = append(p.Cursors, f.Cursor)
 	}
@@ -219,9 +219,9 @@ func (s *sender) saveIfDue() (err error) {
 	now := s.session.server.clock.Monotonic()
 	switch {
 	case s.sources.changed:
-		err = s.stored.SaveSubscriptions(s.sources.stored(), s.progress(true))
+		err = s.stored.SaveSubscriptions(s.sources.subscriptionsToStore(), s.progress(true))
 	case now >= s.checkpointAt:
-		s.sources.advance()
+		s.sources.advanceIdleFeeds()
 		s.checkpointAt, err = now+checkpointInterval, s.stored.Checkpoint(s.progress(true))
 	case s.flights.mustSave, s.saveAt != 0 && now >= s.saveAt:
 		err = s.stored.Save(s.progress(true))
@@ -326,8 +326,8 @@ func (s *sender) encode(to *bytes.Buffer, batch []*flight, now int64) error {
 func (s *sender) close() error {
 	s.session.hub.setSender(s, false)
 	s.applyAcks()
-	s.sources.advance()
+	s.sources.advanceIdleFeeds()
 	progress := s.progress(false)
 	s.sources.close()
-	return s.stored.Close(s.session.expires, progress)
+	return s.stored.Close(s.session.expirySeconds, progress)
 }

@@ -42,7 +42,7 @@ type Server struct {
 	metrics     metrics
 	stores      *mqttstore.Config
 	buffers     sync.Pool // of *bytes.Buffer for writes, so that an idle connection has none
-	wills       *wills
+	wills       *willScheduler
 
 	refusalLoggedAt atomic.Int64 // Unix seconds
 
@@ -66,7 +66,7 @@ func New(cfg Config) (*Server, error) {
 	s.stores = &mqttstore.Config{Service: s.service, Clock: s.clock, Log: s.log, Started: s.clock.WallMs()}
 	s.buffers.New = func() any { return new(bytes.Buffer) }
 	s.service.Sessions.Register(storedSessions{s})
-	s.wills = newWills(s)
+	s.wills = newWillScheduler(s)
 	s.metrics.describe()
 	return s, cfg.Registry.Register(&s.metrics)
 }
@@ -106,7 +106,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 	defer func() { _ = conn.Close() }()
 	s.metrics.open.Add(1)
 	defer s.metrics.open.Add(-1)
-	n := &session{server: s, conn: conn, origin: origin{from, local}, in: bufio.NewReaderSize(conn, smallReadBuffer), done: make(chan struct{})}
+	n := &session{server: s, conn: conn, peer: clientAddress{from, local}, in: bufio.NewReaderSize(conn, smallReadBuffer), done: make(chan struct{})}
 	var shutDown context.CancelFunc
 	if s.service.Routes != nil {
 		ctx, shutDown = context.WithCancel(ctx)

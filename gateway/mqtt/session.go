@@ -16,31 +16,31 @@ import (
 
 // session is one connected client. Its settings are written only by the goroutine that reads.
 type session struct {
-	server      *Server
-	conn        net.Conn
-	origin      origin
-	attachment  *attachment
-	in          *bufio.Reader
-	version     byte
-	client      string // the client id
-	key         string // its key in Server.sessions
-	name        string // its name among the subscriptions of streams
-	tag         uint64 // a hash of the key, which marks the client's messages
-	expires     uint32 // seconds from the disconnect until the session expires, or mqttstore.Forever
-	envelope    api.Envelope
-	call        api.Call      // lasts as long as the connection
-	request     api.Request   // has pointers to envelope and call
-	connectErr  error         // why CONNECT was refused
-	idleTimeout time.Duration // how long the client may send nothing; 0 for no limit
-	registered  bool          // it is in Server.sessions, and uses the hub
-	hub         *hub
-	publisher   *publisher // nil until the session is open, like sender
-	sender      *sender
+	server        *Server
+	conn          net.Conn
+	peer          clientAddress
+	attachment    *attachment
+	in            *bufio.Reader
+	version       byte
+	clientID      string // the client id
+	key           string // its key in Server.sessions
+	name          string // its name among the subscriptions of streams
+	tag           uint64 // a hash of the key, which marks the client's messages
+	expirySeconds uint32 // seconds from the disconnect until the session expires, or mqttstore.Forever
+	envelope      api.Envelope
+	call          api.Call      // lasts as long as the connection
+	request       api.Request   // has pointers to envelope and call
+	connectErr    error         // why CONNECT was refused
+	idleTimeout   time.Duration // how long the client may send nothing; 0 for no limit
+	registered    bool          // it is in Server.sessions, and uses the hub
+	hub           *hub
+	publisher     *publisher // nil until the session is open, like sender
+	sender        *sender
 
-	ctx  context.Context // ends with the connection; the cause says why
-	stop context.CancelCauseFunc
-	done chan struct{}  // closed when the session has released everything
-	work sync.WaitGroup // goroutines that end with ctx
+	ctx        context.Context // ends with the connection; the cause says why
+	stop       context.CancelCauseFunc
+	done       chan struct{}  // closed when the session has released everything
+	goroutines sync.WaitGroup // goroutines that end with ctx
 
 	writeMu sync.Mutex
 	protocolState
@@ -51,7 +51,7 @@ var errDisconnected = errors.New("the client has disconnected")
 
 // readLoop reads packets until the connection ends.
 func (n *session) readLoop() {
-	n.work.Go(n.watchAccess)
+	n.goroutines.Go(n.watchAccess)
 	for n.ctx.Err() == nil {
 		p, err := n.readPacket()
 		if err == nil {
@@ -69,7 +69,7 @@ func (n *session) handlePacket(p *packets.Packet) error {
 	case packets.Publish:
 		return n.publisher.handlePublish(p)
 	case packets.Pubrel:
-		return n.publisher.enqueue(&inboundPacket{release: true, id: p.PacketID})
+		return n.publisher.enqueue(&inboundPacket{isPubrel: true, id: p.PacketID})
 	case packets.Puback, packets.Pubrec, packets.Pubcomp:
 		return n.sender.handleAck(p)
 	case packets.Subscribe:
@@ -86,7 +86,7 @@ func (n *session) handlePacket(p *packets.Packet) error {
 }
 
 func (n *session) pong() error {
-	defer n.limitWait()()
+	defer n.enforceKeepAlive()()
 	return n.write(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Pingresp}})
 }
 
@@ -120,11 +120,11 @@ func (n *session) writeAll(appendPackets func(to *bytes.Buffer) error) error {
 // close waits for the session's goroutines, stores what the next connection needs, and publishes the will.
 func (n *session) close() {
 	n.stop(errDisconnected)
-	n.work.Wait()
+	n.goroutines.Wait()
 	if n.sender != nil {
 		n.publisher.close()
 		if err := n.sender.close(); err != nil {
-			n.server.log.Warn("the end of an MQTT session was not stored", "client", n.client, "error", err)
+			n.server.log.Warn("the end of an MQTT session was not stored", "client", n.clientID, "error", err)
 		}
 	}
 	n.releaseWill()

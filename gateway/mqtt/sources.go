@@ -27,27 +27,27 @@ func newSubscription(stored mqttstore.Subscription) *subscription {
 	return s
 }
 
-// sources has the subscriptions of a client, and what reads their messages. A filter is not bound to a stream: it follows its topics when
-// streams are created or dropped.
+// sources holds a client's subscriptions and their readers: a feed (a cursor) for each stream, memberships in shared groups,
+// and scans of retained messages. A filter is not bound to a stream: it follows its topics when streams are created or dropped.
 type sources struct {
 	session *session
 	store   *mqttstore.Store
 	record  *mqttstore.Session
-	woken   chan<- struct{}
+	wakeup  chan<- struct{}
 	window  int // the limit of unacknowledged deliveries
 
 	subscriptions []*subscription
 	changed       bool    // the subscriptions differ from the stored ones
-	version       any     // of the streams at the last refresh
-	failure       error   // of a refresh; the feeds may lack filters, so their cursors must not move any more
+	version       any     // the version of the set of streams at the last refresh
+	failure       error   // the error of a refresh; the feeds may then lack filters, so their cursors must not move any more
 	feeds         []*feed // that of the default stream is first
 	rounds        int     // rotates the feed that is read first
 	members       []*membership
 	scans         []mqttstore.Scan
 	deferred      []mqttstore.Deferral
 
-	retryPlanned bool        // retryDue is set, or will be
-	retryDue     atomic.Bool // it is time to try postponed groups again
+	retryScheduled bool        // retryDue is set, or will be
+	retryDue       atomic.Bool // it is time to try postponed groups again
 }
 
 // restore takes over a stored session. refresh then begins to read.
@@ -63,7 +63,7 @@ func (s *sources) restore(stored *mqttstore.Session) {
 	s.scans, s.deferred = stored.Progress.Scans, stored.Progress.Deferred
 }
 
-func (s *sources) stored() []mqttstore.Subscription {
+func (s *sources) subscriptionsToStore() []mqttstore.Subscription {
 	out := make([]mqttstore.Subscription, len(s.subscriptions))
 	for i, sub := range s.subscriptions {
 		out[i] = sub.Subscription
@@ -86,7 +86,7 @@ func (s *sources) feedOf(streamID string) *feed {
 }
 
 func (s *sources) addFeed(stream mqttstore.Stream, cursor mqttstore.Cursor) *feed {
-	f, at := &feed{Cursor: cursor, stream: stream, woken: s.woken, fail: s.session.stop}, len(s.feeds)
+	f, at := &feed{Cursor: cursor, stream: stream, wakeup: s.wakeup, fail: s.session.stop}, len(s.feeds)
 	if stream.Name == DefaultStream {
 		at = 0
 	}
@@ -94,11 +94,11 @@ func (s *sources) addFeed(stream mqttstore.Stream, cursor mqttstore.Cursor) *fee
 	return f
 }
 
-func (s *sources) outdated() bool { return s.version != s.store.Version() }
+func (s *sources) needsRefresh() bool { return s.version != s.store.Version() }
 
 // refresh makes the subscriptions read the streams that exist now. A failure is final, and must end the connection.
 func (s *sources) refresh(ctx context.Context) error {
-	if s.failure == nil && s.outdated() {
+	if s.failure == nil && s.needsRefresh() {
 		s.failure = s.attachAll(ctx)
 	}
 	return s.failure
@@ -162,20 +162,20 @@ func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) err
 		case denied != nil && isNew && stream.Name == sub.primaryStream:
 			return denied
 		case sub.group == "":
-			err = s.read(ctx, sub, stream, isNew, denied == nil)
+			err = s.attachFeed(ctx, sub, stream, isNew, denied == nil)
 		case denied == nil:
 			err = s.join(ctx, sub, stream, isNew)
 		}
 		switch {
 		case err == nil, errors.Is(err, mqttstore.ErrGone):
 		case !isNew && errors.Is(err, mqttstore.ErrNotDeclared) && api.AsError(err).Status >= http.StatusInternalServerError:
-			n.server.log.Warn("a global group of an MQTT client does not read a stream yet", "client", n.client, "stream", stream.Name, "error", err)
+			n.server.log.Warn("a global group of an MQTT client does not read a stream yet", "client", n.clientID, "stream", stream.Name, "error", err)
 			postponed = true
-			s.planRetry()
+			s.scheduleRetry()
 		case isNew || api.AsError(err).Status >= http.StatusInternalServerError:
 			return err
 		default: // ending the connection would stop the client's other subscriptions for good
-			n.server.log.Warn("a subscription of an MQTT client does not read a stream", "client", n.client, "stream", stream.Name, "error", err)
+			n.server.log.Warn("a subscription of an MQTT client does not read a stream", "client", n.clientID, "stream", stream.Name, "error", err)
 		}
 	}
 	return nil
@@ -184,15 +184,15 @@ func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) err
 // authorize checks without an audit entry that the client may read all that a filter or topic matches in a stream.
 func (s *sources) authorize(stream, filter string) error {
 	n := s.session
-	if !n.call.Rights.Operation(subscribeOperation.ID) || !n.mayReceive(stream, filter) {
+	if !n.call.Rights.AllowsOperation(subscribeOperation.ID) || !n.mayReceive(stream, filter) {
 		return api.Fail(api.Forbidden, "the right to subscribe to %q is missing", filter)
 	}
 	return api.StreamsOf(n.server.service).MayRead(&n.call, stream)
 }
 
-// read adds a subscription to the feed of a stream. A session has a feed for every stream that it covers, also if it may not read it. So a
-// stream without one is newer than the subscriptions, and they get all of it.
-func (s *sources) read(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew, allowed bool) error {
+// attachFeed adds a subscription to the feed of a stream. A session has a feed for every stream that it covers, even one that
+// it is not allowed to read. So a stream without a feed is newer than the subscriptions, and they read it from its beginning.
+func (s *sources) attachFeed(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew, allowed bool) error {
 	f := s.feedOf(stream.ID)
 	if f != nil && !allowed {
 		return nil
@@ -231,7 +231,7 @@ func (s *sources) read(ctx context.Context, sub *subscription, stream mqttstore.
 // awaitsRefresh reports whether a stream was created since the last refresh, and an earlier subscription has yet to read it from its beginning.
 func (s *sources) awaitsRefresh(stream mqttstore.Stream) bool {
 	same := func(other mqttstore.Stream) bool { return other.ID == stream.ID }
-	return s.outdated() && slices.ContainsFunc(s.subscriptions, func(sub *subscription) bool {
+	return s.needsRefresh() && slices.ContainsFunc(s.subscriptions, func(sub *subscription) bool {
 		return sub.group == "" && !sub.streams[stream.ID] && slices.ContainsFunc(s.store.Covered(sub.filter), same)
 	})
 }
@@ -275,8 +275,8 @@ func (s *sources) remove(sub *subscription) {
 	s.scans = slices.DeleteFunc(s.scans, func(scan mqttstore.Scan) bool { return scan.Filter == sub.Filter })
 }
 
-// advance moves idle feeds to the positions of their tails.
-func (s *sources) advance() {
+// advanceIdleFeeds moves idle feeds to the positions of their tails.
+func (s *sources) advanceIdleFeeds() {
 	if s.failure != nil {
 		return
 	}

@@ -32,7 +32,7 @@ func TestSpecInvalidConnect(t *testing.T) {
 		willWith := func(properties ...string) string {
 			return hello{level: 5, will: "news/a=x", willProperties: strings.Join(properties, "")}.raw()
 		}
-		id, user, expiry := rawText("a"), rawText(keyUser), rawProperty32(packets.PropSessionExpiryInterval, 1)
+		id, user, expiry := rawText("a"), rawText(apiKeyUser), rawProperty32(packets.PropSessionExpiryInterval, 1)
 		const silence, skip = "", "-"
 		for _, c := range []struct{ name, raw, code3, code5 string }{
 			{"another packet first", "\xc0\x00", silence, silence},

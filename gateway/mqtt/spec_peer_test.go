@@ -86,7 +86,7 @@ func (h hello) raw() string {
 		will = list(h.willProperties) + rawText(topic) + rawText(payload)
 	}
 	return rawPacket(0x10, rawText(name), string([]byte{h.level, flags}), rawUint16(h.keepAlive), list(h.properties), rawText(h.client), will,
-		rawText(keyUser), rawText(cmp.Or(h.key, rootKey)))
+		rawText(apiKeyUser), rawText(cmp.Or(h.key, rootKey)))
 }
 
 // peer is a client that sends raw packets.

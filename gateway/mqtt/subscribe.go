@@ -22,25 +22,25 @@ func (n *session) handleSubscribe(p *packets.Packet) error {
 	if err := n.syncAccess(); err != nil {
 		return err
 	}
-	return n.sender.change(func(ctx context.Context) error {
+	return n.sender.withLock(func(ctx context.Context) error {
 		s := &n.sender.sources
 		answer := &packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Suback}, PacketID: p.PacketID}
 		for i := range p.Filters {
 			code := p.Filters[i].Qos
 			if err := s.subscribe(ctx, &p.Filters[i]); err != nil {
 				n.server.metrics.refused.Add(1)
-				n.server.log.Debug("a subscription of an MQTT client was refused", "client", n.client, "error", err)
+				n.server.log.Debug("a subscription of an MQTT client was refused", "client", n.clientID, "error", err)
 				code = codeOf(err).Code
 			}
 			answer.ReasonCodes = append(answer.ReasonCodes, code)
 		}
-		return n.sender.confirm(answer)
+		return n.sender.commitSubscriptions(answer)
 	})
 }
 
 // handleUnsubscribe handles UNSUBSCRIBE. Deliveries that have begun are completed.
 func (n *session) handleUnsubscribe(p *packets.Packet) error {
-	return n.sender.change(func(context.Context) error {
+	return n.sender.withLock(func(context.Context) error {
 		s := &n.sender.sources
 		answer := &packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Unsuback}, PacketID: p.PacketID}
 		for i := range p.Filters {
@@ -51,12 +51,12 @@ func (n *session) handleUnsubscribe(p *packets.Packet) error {
 			}
 			answer.ReasonCodes = append(answer.ReasonCodes, code.Code)
 		}
-		return n.sender.confirm(answer)
+		return n.sender.commitSubscriptions(answer)
 	})
 }
 
-// confirm completes a change of the subscriptions, and sends its acknowledgement.
-func (s *sender) confirm(answer *packets.Packet) error {
+// commitSubscriptions completes a change of the subscriptions, and sends its acknowledgement.
+func (s *sender) commitSubscriptions(answer *packets.Packet) error {
 	if err := cmp.Or(context.Cause(s.session.ctx), s.sources.failure); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (s *sender) confirm(answer *packets.Packet) error {
 	if err := s.saveIfDue(); err != nil {
 		return err
 	}
-	defer s.session.limitWait()()
+	defer s.session.enforceKeepAlive()()
 	return s.session.write(answer)
 }
 

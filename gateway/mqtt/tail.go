@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// tail follows the end of one stream. It reads and decodes each new message once, and queues it for the feeds whose filters match. So a message
-// costs nothing for other clients. The tail checks no rights: a feed has only filters that its client may use in this stream.
+// tail follows the end of one stream. It reads and decodes each new message once, and queues it for the feeds (per-client
+// cursors) whose filters match. So a message costs nothing for other clients. The tail checks no rights: a feed has only
+// filters that its client may use in this stream.
 type tail struct {
 	stream mqttstore.Stream
 	stop   context.CancelFunc
@@ -46,15 +47,15 @@ func (t *tail) remove(f *feed) (last bool) {
 }
 
 // setFilter adds or removes a filter of a feed.
-func (t *tail) setFilter(f *feed, filter string, wanted bool) {
+func (t *tail) setFilter(f *feed, filter string, add bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.filters.set(strings.Split(filter, "/"), f, wanted); wanted {
-		f.until = later(f.until, t.position) // the queue lacks the earlier messages of the filter
+	if t.filters.set(strings.Split(filter, "/"), f, add); add {
+		f.queueStart = maxPosition(f.queueStart, t.position) // the queue lacks the earlier messages of the filter
 	}
 }
 
-func later(a, b mqttstore.Position) mqttstore.Position {
+func maxPosition(a, b mqttstore.Position) mqttstore.Position {
 	if a.Before(&b) {
 		return b
 	}
@@ -68,11 +69,11 @@ func (t *tail) run(ctx context.Context) {
 		changed := t.stream.Changed()
 		end, more, err := t.stream.Read(t.position, collect)
 		if err != nil {
-			t.end(err)
+			t.fail(err)
 			return
 		}
 		for _, f := range t.dispatch(list, end) {
-			signal(f.woken)
+			signal(f.wakeup)
 		}
 		clear(list)
 		if list = list[:0]; more {
@@ -102,7 +103,7 @@ func (t *tail) dispatch(list []mqttstore.Message, end mqttstore.Position) (woken
 				return // another filter has matched
 			}
 			if f.queue, f.queuedBytes = append(f.queue, m), f.queuedBytes+m.size; f.queuedBytes > maxQueuedBytes {
-				f.queue, f.queuedBytes, f.until = nil, 0, later(f.until, m.Position())
+				f.queue, f.queuedBytes, f.queueStart = nil, 0, maxPosition(f.queueStart, m.Position())
 			}
 		})
 	}
@@ -110,8 +111,8 @@ func (t *tail) dispatch(list []mqttstore.Message, end mqttstore.Position) (woken
 	return woken
 }
 
-// end ends the connections of all feeds. If the stream was dropped, they go on without it.
-func (t *tail) end(err error) {
+// fail marks the tail as ended and closes the connections of all its feeds. If the stream was dropped, they continue without it instead.
+func (t *tail) fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.ended = true

@@ -21,7 +21,7 @@ func TestNobodyJoinsAnEndedTail(t *testing.T) {
 				}
 			})
 		}
-		work.Go(func() { of.end(io.EOF) })
+		work.Go(func() { of.fail(io.EOF) })
 		work.Wait()
 		if joined.Load() != told.Load() {
 			t.Fatalf("%d readers have joined, %d hear of the end", joined.Load(), told.Load())

@@ -1,7 +1,7 @@
 package mqtt
 
-// Tally is what a server has counted since its start. A follower sends it to the owner of its location.
-// It has no connections, because those of a follower pass through the owner, which counts them.
+// Tally is a snapshot of a server's counters since its start. A follower sends it to the owner of its location. It omits
+// connections, because those of a follower pass through the owner, which counts them.
 type Tally struct{ Received, Sent, Refused int64 }
 
 // Tally reads the counters.

@@ -17,16 +17,16 @@ const (
 
 // validTopic reports whether a message can have the topic.
 func validTopic(topic string) bool {
-	return plainTopic(topic) && !strings.ContainsAny(topic, "+#")
+	return isWellFormedTopic(topic) && !strings.ContainsAny(topic, "+#")
 }
 
-func plainTopic(topic string) bool {
+func isWellFormedTopic(topic string) bool {
 	return topic != "" && len(topic) <= maxTopicBytes && strings.Count(topic, "/") < maxTopicLevels && utf8.ValidString(topic) && !strings.Contains(topic, "\x00")
 }
 
 // validFilter reports whether a filter without $share is valid: wildcards stand for whole levels, and # comes last.
 func validFilter(filter string) bool {
-	if !plainTopic(filter) {
+	if !isWellFormedTopic(filter) {
 		return false
 	}
 	for rest, more := filter, true; more; {
@@ -63,8 +63,8 @@ func matches(filter, topic string) bool {
 	}
 }
 
-// split returns the stream of a topic or filter, and the rest as the key. has reports whether a stream exists.
-func split(topic string, has func(stream string) bool) (stream, key string) {
+// splitTopic returns the stream of a topic or filter, and the rest as the key. has reports whether a stream exists.
+func splitTopic(topic string, has func(stream string) bool) (stream, key string) {
 	return api.SplitTopic(topic, has)
 }
 

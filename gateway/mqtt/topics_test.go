@@ -64,7 +64,7 @@ func TestTopicsAreKeys(t *testing.T) {
 				t.Errorf("%q covers %q, which does not begin with %q", filter, topic, literalPrefix(filter))
 			}
 		}
-		if stream, key := split(topic, has); topic != "" && topic != "orders/" && topicOf(stream, key) != topic {
+		if stream, key := splitTopic(topic, has); topic != "" && topic != "orders/" && topicOf(stream, key) != topic {
 			t.Errorf("%q is the message %q of %s, which has the topic %q", topic, key, stream, topicOf(stream, key))
 		}
 	})

@@ -30,7 +30,7 @@ type will struct {
 
 	endDelay context.CancelCauseFunc // drops the will, unless the cause is errSessionEnded
 	done     chan struct{}           // closed when a delayed will is published or dropped
-	waited   time.Duration           // for a location that was unavailable
+	waited   time.Duration           // total backoff so far while a location was unavailable
 }
 
 const (
@@ -42,8 +42,8 @@ const (
 // errSessionEnded, as the cause of endDelay, publishes a delayed will at once.
 var errSessionEnded = errors.New("a clean start has ended the session")
 
-// wills publishes the wills of connections that have ended.
-type wills struct {
+// willScheduler publishes the wills of connections that have ended.
+type willScheduler struct {
 	server   *Server
 	registry *clientregistry.Registry
 	maxBytes int           // of the delayed wills of a tenant
@@ -56,8 +56,8 @@ type wills struct {
 	closed  bool
 }
 
-func newWills(s *Server) *wills {
-	return &wills{server: s, registry: clientregistry.New(s.clock, s.log), maxBytes: maxDelayedWillBytes, closing: make(chan struct{}),
+func newWillScheduler(s *Server) *willScheduler {
+	return &willScheduler{server: s, registry: clientregistry.New(s.clock, s.log), maxBytes: maxDelayedWillBytes, closing: make(chan struct{}),
 		delayed: map[string]*will{}, bytes: map[string]int{}}
 }
 
@@ -84,7 +84,7 @@ func (n *session) readWill(p *packets.Packet) packets.Code {
 	switch {
 	case err == nil:
 		n.will = w
-	case c.WillTopic != bridgeStateTopic(n.client): // a bridge sets that will by default, and needs no right for it to connect
+	case c.WillTopic != bridgeStateTopic(n.clientID): // a bridge sets that will by default, and needs no right for it to connect
 		n.connectErr = err
 	}
 	return codeOf(n.connectErr)
@@ -120,14 +120,14 @@ func (n *session) releaseWill() {
 	if n.will = nil; w == nil || w.connectedAt == 0 {
 		return
 	}
-	w.key, w.client, w.request, w.envelope, w.attachment = n.key, n.client, n.request, n.envelope, n.attachment
+	w.key, w.client, w.request, w.envelope, w.attachment = n.key, n.clientID, n.request, n.envelope, n.attachment
 	w.request.Envelope, w.request.Call = &w.envelope, n.copyCall()
 	var code packets.Code
 	if w.message, code = n.publication(&w.packet); code != packets.CodeSuccess {
-		n.server.wills.report(w, code)
+		n.server.wills.logFailure(w, code)
 		return
 	}
-	delay := time.Duration(min(w.packet.Properties.WillDelayInterval, n.expires)) * time.Second
+	delay := time.Duration(min(w.packet.Properties.WillDelayInterval, n.expirySeconds)) * time.Second
 	if n.locationCtx.Err() != nil {
 		delay = 0 // the location stops, and the will should come before the client's messages at another location
 	}
@@ -135,13 +135,13 @@ func (n *session) releaseWill() {
 }
 
 // schedule publishes a will after a delay. If the will cannot wait, it is published early instead of being lost.
-func (all *wills) schedule(w *will, delay time.Duration) {
+func (all *willScheduler) schedule(w *will, delay time.Duration) {
 	if delay > 0 && all.postpone(w, delay) {
 		return
 	}
-	_, err := all.attempt(w, true)
+	_, err := all.tryPublish(w, true)
 	if wait := w.retryDelay(err); wait == 0 || !all.postpone(w, wait) {
-		all.report(w, err)
+		all.logFailure(w, err)
 	}
 }
 
@@ -161,7 +161,7 @@ func (w *will) retryDelay(err error) time.Duration {
 }
 
 // postpone starts the delay of a will. It reports false if the server is closed or the tenant has too many delayed wills.
-func (all *wills) postpone(w *will, delay time.Duration) bool {
+func (all *willScheduler) postpone(w *will, delay time.Duration) bool {
 	tenant := w.request.Call.Tenant
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -177,7 +177,7 @@ func (all *wills) postpone(w *will, delay time.Duration) bool {
 	all.waiters.Go(func() {
 		defer w.attachment.release()
 		defer close(w.done)
-		all.report(w, all.publishAfter(ctx, w, delay))
+		all.logFailure(w, all.publishAfter(ctx, w, delay))
 		all.mu.Lock()
 		defer all.mu.Unlock()
 		delete(all.delayed, w.key)
@@ -190,7 +190,7 @@ func (all *wills) postpone(w *will, delay time.Duration) bool {
 
 // publishAfter waits and publishes a will, unless endDelay drops it first. During a long delay it checks for newer connections before their
 // records expire.
-func (all *wills) publishAfter(ctx context.Context, w *will, delay time.Duration) error {
+func (all *willScheduler) publishAfter(ctx context.Context, w *will, delay time.Duration) error {
 	for {
 		step := min(delay, clientregistry.Retention/2)
 		timer := all.server.clock.Timer(step)
@@ -199,20 +199,20 @@ func (all *wills) publishAfter(ctx context.Context, w *will, delay time.Duration
 			if timer.Stop(); !errors.Is(context.Cause(ctx), errSessionEnded) {
 				return nil
 			}
-			_, err := all.attempt(w, true)
+			_, err := all.tryPublish(w, true)
 			return err
 		case <-all.closing:
 			timer.Stop()
-			_, err := all.attempt(w, true)
+			_, err := all.tryPublish(w, true)
 			return err
 		case <-w.attachment.moving():
 			timer.Stop()
-			_, err := all.attempt(w, true)
+			_, err := all.tryPublish(w, true)
 			return err
 		case <-timer.C():
 		}
 		delay -= step
-		superseded, err := all.attempt(w, delay == 0)
+		superseded, err := all.tryPublish(w, delay == 0)
 		if delay == 0 {
 			delay = w.retryDelay(err)
 		}
@@ -222,9 +222,9 @@ func (all *wills) publishAfter(ctx context.Context, w *will, delay time.Duration
 	}
 }
 
-// attempt reports whether the client has a newer connection. If it has none and the will is due, attempt publishes the will with the client's
-// current rights.
-func (all *wills) attempt(w *will, due bool) (superseded bool, err error) {
+// tryPublish reports whether the client has a newer connection. If it has none and the will is due, tryPublish publishes the
+// will with the client's current rights.
+func (all *willScheduler) tryPublish(w *will, due bool) (superseded bool, err error) {
 	s := all.server
 	ctx, cancel := s.detachedContext()
 	defer cancel()
@@ -241,15 +241,15 @@ func (all *wills) attempt(w *will, due bool) (superseded bool, err error) {
 	return superseded, err
 }
 
-// report logs the error, if any, by which a will was lost.
-func (all *wills) report(w *will, err error) {
+// logFailure logs the error, if any, by which a will was lost.
+func (all *willScheduler) logFailure(w *will, err error) {
 	if err != nil {
 		all.server.log.Warn("the will of an MQTT client was not published", "client", w.client, "error", err)
 	}
 }
 
 // close publishes the delayed wills at once, and waits for them.
-func (all *wills) close() {
+func (all *willScheduler) close() {
 	all.mu.Lock()
 	if !all.closed {
 		all.closed = true

@@ -25,7 +25,7 @@ type reader interface {
 	io.ByteReader
 }
 
-// malformed is the error for bytes that are no packet.
+// malformed returns the error for bytes that cannot be parsed as a packet.
 func malformed(reason string) packets.Code {
 	return packets.Code{Code: packets.ErrMalformedPacket.Code, Reason: reason}
 }

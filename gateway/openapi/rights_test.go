@@ -37,7 +37,7 @@ func TestRights(t *testing.T) {
 		if o.Scope == operation.OfCollection && !inQuery && !strings.Contains(o.Path, "{collection}") || o.Scope == operation.OfWorker && !strings.Contains(o.Path, "{name}") {
 			t.Errorf("%s %s does not name the resource of its right", o.Method, o.Path)
 		}
-		if o.Partial && !slices.Contains(partial, o.Scope) {
+		if o.FineGrainedAccess && !slices.Contains(partial, o.Scope) {
 			t.Errorf("%s: a part of a %s", o.ID, o.Scope)
 		}
 	}
@@ -53,8 +53,8 @@ func TestFlagsAgreeWithPaths(t *testing.T) {
 		privileged := o.Right == operation.Admin || o.Right == operation.Root || o.Right == operation.Planet
 		for flag, agrees := range map[string]bool{
 			"Audit":        !changes || !privileged || o.Audit == operation.AuditAlways,
-			"Publishes":    o.Publishes == (o.Tag == "streams" && o.Right == operation.Write),
-			"Removes":      o.Removes == (o.Class == operation.Writes && o.Method == "DELETE" || o.ID == "eraseSubject" || o.ID == "acknowledgeMessages"),
+			"Publishes":    o.PublishOnly == (o.Tag == "streams" && o.Right == operation.Write),
+			"Removes":      o.FreesStorage == (o.Class == operation.Writes && o.Method == "DELETE" || o.ID == "eraseSubject" || o.ID == "acknowledgeMessages"),
 			"Unmetered":    o.Unmetered == (o.Alone && o.Class != operation.Streams),
 			"WritesSystem": o.WritesSystem == (changes && system && !o.Data && o.ID != "validateKey"),
 		} {

@@ -80,9 +80,9 @@ func (p *Part) merge(outcomes []Item) *errcode.Error {
 	return nil
 }
 
-// WriteEach writes items that succeed or fail alone. It returns an error only if every region failed as a whole, for the same reason.
+// WriteEach writes items that succeed or fail independently. It returns an error only if every region failed as a whole, for the same reason.
 func (c *Collection) WriteEach(ctx context.Context, r Request, items []value.Value, locate Locator) ([]Item, error) {
-	parts, outcomes := split(r.with("silent", ""), items, locate) // a silent reply has no positions
+	parts, outcomes := split(r.withParameter("silent", ""), items, locate) // a silent reply has no positions
 	c.Send(ctx, parts)
 	var failures []*errcode.Error
 	for i := range parts {
@@ -91,14 +91,14 @@ func (c *Collection) WriteEach(ctx context.Context, r Request, items []value.Val
 		}
 	}
 	if len(parts) > 0 && len(failures) == len(parts) && !slices.ContainsFunc(failures, func(e *errcode.Error) bool { return e.Code != failures[0].Code }) {
-		return nil, representative(failures)
+		return nil, pickError(failures)
 	}
 	return outcomes, nil
 }
 
 // WriteAtomically writes all items or none, so they must be of one region.
 func (c *Collection) WriteAtomically(ctx context.Context, r Request, items []value.Value, locate Locator) ([]Item, error) {
-	parts, err := splitAll(r.with("silent", ""), items, locate)
+	parts, err := splitAll(r.withParameter("silent", ""), items, locate)
 	if len(parts) == 0 {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (c *Collection) WriteByRegion(ctx context.Context, r Request, items []value
 		}
 	}
 	c.Send(ctx, parts)
-	return parts, outcomeOf(parts)
+	return parts, combinedError(parts)
 }
 
 // InOrder returns the elements of the parts' replies in the order of the request's items.
@@ -145,7 +145,7 @@ func InOrder(parts []Part) ([]Item, error) {
 	return outcomes, nil
 }
 
-// ReadEach reads documents by key. It fails if a region does, because clients take a failed item for a missing document.
+// ReadEach reads documents by key. It fails if any region fails, because clients would mistake a failed item for a missing document.
 func (c *Collection) ReadEach(ctx context.Context, r Request, keys []value.Value, locate Locator) ([]Item, error) {
 	parts, outcomes := split(r, keys, locate)
 	c.Send(ctx, parts)

@@ -31,7 +31,7 @@ type Listing struct {
 
 // Check refuses a listing that would fail half-way, when an error can no longer be sent.
 func (l *Listing) Check(ctx context.Context) error {
-	if name := l.FirstFetched(); name != "" && l.Keyless && (l.Limit < 0 || l.Offset+l.Limit > maxKeylessRows) {
+	if name := l.FirstWithoutSnapshot(); name != "" && l.Keyless && (l.Limit < 0 || l.Offset+l.Limit > maxKeylessRows) {
 		return errcode.Fail(errcode.WrongScope, "only the first %d points or messages can be fetched from region %s", maxKeylessRows, name).
 			WithHelp("Export each region at one of its members, with the header `Selvedge-Region` or the flag `--region`.")
 	}
@@ -41,7 +41,7 @@ func (l *Listing) Check(ctx context.Context) error {
 	var probes []Part
 	for _, name := range l.Collection.Regions {
 		if l.Snapshots[name] == nil {
-			probes = append(probes, Part{Region: name, Request: l.Request.with("limit", "1")})
+			probes = append(probes, Part{Region: name, Request: l.Request.withParameter("limit", "1")})
 		}
 	}
 	l.Collection.Send(ctx, probes)
@@ -53,8 +53,8 @@ func (l *Listing) Check(ctx context.Context) error {
 	return nil
 }
 
-// FirstFetched returns a region without a snapshot, or "" if all have one.
-func (l *Listing) FirstFetched() string {
+// FirstWithoutSnapshot returns the first region that has no local snapshot and must be fetched, or "" if there is none.
+func (l *Listing) FirstWithoutSnapshot() string {
 	for _, name := range l.Collection.Regions {
 		if l.Snapshots[name] == nil {
 			return name
@@ -107,7 +107,7 @@ func (l *Listing) pageSize(seen int) int {
 func (l *Listing) fetch(ctx context.Context, region string, size int, visit func(row []byte) error) error {
 	r := l.Request
 	for {
-		page := []Part{{Region: region, Request: r.with("limit", strconv.Itoa(size))}}
+		page := []Part{{Region: region, Request: r.withParameter("limit", strconv.Itoa(size))}}
 		l.Collection.Send(ctx, page)
 		rows, err := page[0].rows()
 		if err != nil && errcode.From(err).Code == errcode.ResourceLimit && size > 1 && !l.Keyless {
@@ -124,7 +124,7 @@ func (l *Listing) fetch(ctx context.Context, region string, size int, visit func
 		if len(rows) < size {
 			return nil
 		}
-		r = r.with("after", keyOf(rows[len(rows)-1]))
+		r = r.withParameter("after", keyOf(rows[len(rows)-1]))
 	}
 }
 

@@ -29,8 +29,8 @@ type Request struct {
 	Batch  int // distinguishes the idempotency keys of several writes that one request sends to a region
 }
 
-// with returns a copy with a query parameter set, or removed if the text is empty.
-func (r Request) with(parameter, text string) Request {
+// withParameter returns a copy with a query parameter set, or removed if the text is empty.
+func (r Request) withParameter(parameter, text string) Request {
 	query := url.Values{}
 	maps.Copy(query, r.Query)
 	if query.Set(parameter, text); text == "" {
@@ -126,14 +126,14 @@ type Collection struct {
 func (c *Collection) AdmitAll() error {
 	for _, name := range c.Regions {
 		if err := c.Admit(name); err != nil {
-			return c.advise(*errcode.From(err))
+			return c.withRegionHelp(*errcode.From(err))
 		}
 	}
 	return nil
 }
 
-// advise corrects the help of a refusal, because a member of one region may be outside another.
-func (c *Collection) advise(e errcode.Error) error {
+// withRegionHelp replaces the help text of an OutsideRegion error, because a member of one region may be outside another.
+func (c *Collection) withRegionHelp(e errcode.Error) error {
 	if e.Code != errcode.OutsideRegion {
 		return &e
 	}
@@ -141,11 +141,11 @@ func (c *Collection) advise(e errcode.Error) error {
 		strings.Join(c.Regions, ", ")))
 }
 
-// Ask sends a request to one region, and returns the body of its reply.
-func (c *Collection) Ask(ctx context.Context, region string, r Request) ([]byte, error) {
+// SendToRegion sends a request to one region, and returns the body of its reply.
+func (c *Collection) SendToRegion(ctx context.Context, region string, r Request) ([]byte, error) {
 	parts := []Part{{Region: region, Request: r}}
 	c.Send(ctx, parts)
-	return parts[0].Reply, outcomeOf(parts)
+	return parts[0].Reply, combinedError(parts)
 }
 
 func (c *Collection) broadcast(ctx context.Context, r Request) []Part {
@@ -162,7 +162,7 @@ func (c *Collection) Sum(ctx context.Context, r Request) (value.Value, error) {
 	total, parts := value.Object(), c.broadcast(ctx, r)
 	for i := range parts {
 		if e := parts[i].failure(); e != nil {
-			return total, c.advise(*e)
+			return total, c.withRegionHelp(*e)
 		}
 		reply, err := value.Parse(parts[i].Reply, value.DefaultLimits)
 		if err != nil {
@@ -194,11 +194,11 @@ func (c *Collection) WriteEverywhere(ctx context.Context, r Request) error {
 	if err := c.AdmitAll(); err != nil {
 		return err
 	}
-	return outcomeOf(c.broadcast(ctx, r))
+	return combinedError(c.broadcast(ctx, r))
 }
 
-// outcomeOf returns nil if all parts of a write succeeded. Otherwise its error names the regions where the write took effect.
-func outcomeOf(parts []Part) error {
+// combinedError returns nil if all parts of a write succeeded. Otherwise its error names the regions where the write took effect.
+func combinedError(parts []Part) error {
 	var done, failed []string
 	var failures []*errcode.Error
 	for i := range parts {
@@ -216,7 +216,7 @@ func outcomeOf(parts []Part) error {
 	if failures == nil {
 		return nil
 	}
-	e := representative(failures)
+	e := pickError(failures)
 	if done != nil {
 		if e.Status == http.StatusMisdirectedRequest || e.Status == http.StatusTooManyRequests { // clients repeat these by themselves
 			e = errcode.Fail(errcode.RegionUnreachable, "%s", e.Message)
@@ -228,8 +228,8 @@ func outcomeOf(parts []Part) error {
 	return e
 }
 
-// representative chooses among errors. One whose write may have happened comes first.
-func representative(failures []*errcode.Error) *errcode.Error {
+// pickError chooses the error to report. It prefers one after which the write may have taken effect.
+func pickError(failures []*errcode.Error) *errcode.Error {
 	i := slices.IndexFunc(failures, func(e *errcode.Error) bool {
 		return e.InDoubt || e.Status == http.StatusGatewayTimeout || e.Code == errcode.DeadlineExceeded
 	})

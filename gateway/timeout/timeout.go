@@ -1,5 +1,5 @@
-// Package timeout has a context with a timeout that starts no timer until its user waits. Most reads never wait, and for them the timer
-// and the registration with the parent would be seven allocations without a use.
+// Package timeout provides a context with a timeout that starts no timer until a caller waits on it. Most reads never wait, and
+// for them the timer and the registration with the parent would waste seven allocations.
 package timeout
 
 import (
@@ -14,11 +14,11 @@ import (
 // maxPolls is how many calls of Err read the clock before the timer starts. For work that asks more often, the timer is cheaper.
 const maxPolls = 16
 
-// lazy stands in for a context of the standard library, which it creates on demand.
-type lazy struct {
-	parent context.Context
-	clock  env.Clock
-	ends   time.Duration // monotonic
+// lazyContext stands in for a context of the standard library, which it creates on demand.
+type lazyContext struct {
+	parent   context.Context
+	clock    env.Clock
+	deadline time.Duration // monotonic
 
 	polls     atomic.Int32
 	cancelled atomic.Bool
@@ -31,11 +31,11 @@ type lazy struct {
 
 // After is like context.WithTimeout. The clock must be the real one.
 func After(parent context.Context, clock env.Clock, d time.Duration) (context.Context, context.CancelFunc) {
-	c := &lazy{parent: parent, clock: clock, ends: clock.Monotonic() + d}
+	c := &lazyContext{parent: parent, clock: clock, deadline: clock.Monotonic() + d}
 	return c, c.cancel
 }
 
-func (c *lazy) start() context.Context {
+func (c *lazyContext) start() context.Context {
 	if c.started.Load() {
 		return c.timed
 	}
@@ -48,13 +48,13 @@ func (c *lazy) start() context.Context {
 			parent, cancel = context.WithCancel(parent)
 			cancel()
 		}
-		c.timed, c.stop = context.WithTimeout(parent, c.ends-c.clock.Monotonic())
+		c.timed, c.stop = context.WithTimeout(parent, c.deadline-c.clock.Monotonic())
 		c.started.Store(true)
 	}
 	return c.timed
 }
 
-func (c *lazy) cancel() {
+func (c *lazyContext) cancel() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cancelled.Store(true)
@@ -64,21 +64,21 @@ func (c *lazy) cancel() {
 }
 
 // Deadline implements context.Context.
-func (c *lazy) Deadline() (time.Time, bool) { return c.start().Deadline() }
+func (c *lazyContext) Deadline() (time.Time, bool) { return c.start().Deadline() }
 
 // Done implements context.Context.
-func (c *lazy) Done() <-chan struct{} { return c.start().Done() }
+func (c *lazyContext) Done() <-chan struct{} { return c.start().Done() }
 
 // Err implements context.Context.
-func (c *lazy) Err() error {
-	if !c.started.Load() && !c.cancelled.Load() && c.polls.Add(1) <= maxPolls && c.parent.Err() == nil && c.clock.Monotonic() < c.ends {
+func (c *lazyContext) Err() error {
+	if !c.started.Load() && !c.cancelled.Load() && c.polls.Add(1) <= maxPolls && c.parent.Err() == nil && c.clock.Monotonic() < c.deadline {
 		return nil
 	}
 	return c.start().Err()
 }
 
 // Value implements context.Context. Derived contexts find the started one through it, and so need no goroutine.
-func (c *lazy) Value(key any) any {
+func (c *lazyContext) Value(key any) any {
 	if c.started.Load() {
 		return c.timed.Value(key)
 	}

@@ -57,7 +57,7 @@ func TestCancelEndsDerivedContextAtOnce(t *testing.T) {
 	t.Parallel()
 	type key struct{}
 	ctx, cancel := After(context.WithValue(t.Context(), key{}, 1), env.RealClock(), time.Hour)
-	if ctx.Value(key{}) != 1 || ctx.Err() != nil || ctx.(*lazy).started.Load() {
+	if ctx.Value(key{}) != 1 || ctx.Err() != nil || ctx.(*lazyContext).started.Load() {
 		t.Error("Value and Err must answer without a timer")
 	}
 	child, stop := context.WithCancel(ctx)

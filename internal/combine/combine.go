@@ -14,36 +14,37 @@ type Queue[T any] struct {
 }
 
 type call[T any] struct {
-	item  T
-	size  int
-	woken chan struct{} // closed when the call is done, or is the first
-	done  bool
-	err   error
+	item   T
+	size   int
+	wakeup chan struct{} // closed when the call is done, or has reached the head of the queue
+	done   bool
+	err    error
 }
 
 // errAborted is the result for the other callers of an operation that has panicked.
 var errAborted = errors.New("a shared operation was aborted")
 
-// Do returns the result of the operation that included the item, and whether it had no other. An operation is the run function of its first
-// caller. It gets the first item, and the following ones in order of arrival while the sum of their sizes is within limit.
+// Do queues an item and returns the result of the operation that included it; alone reports that it was the only item. The
+// caller at the head of the queue runs its own run function for all. That gets the head's item, and the following ones in order
+// of arrival while their total size is within limit.
 func (q *Queue[T]) Do(item T, size, limit int, run func([]T) error) (alone bool, err error) {
-	own := &call[T]{item: item, size: size, woken: make(chan struct{})}
+	own := &call[T]{item: item, size: size, wakeup: make(chan struct{})}
 	q.mu.Lock()
 	q.waiting = append(q.waiting, own)
 	first := len(q.waiting) == 1
 	q.mu.Unlock()
 	if !first {
-		if <-own.woken; own.done {
+		if <-own.wakeup; own.done {
 			return false, own.err
 		}
 	}
-	items := q.take(limit)
+	items := q.nextBatch(limit)
 	err = errAborted
 	defer func() { q.finish(len(items), err) }()
 	return len(items) == 1, run(items)
 }
 
-func (q *Queue[T]) take(limit int) (items []T) {
+func (q *Queue[T]) nextBatch(limit int) (items []T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, c := range q.waiting {
@@ -61,10 +62,10 @@ func (q *Queue[T]) finish(count int, err error) {
 	defer q.mu.Unlock()
 	for _, c := range q.waiting[1:count] {
 		c.done, c.err = true, err
-		close(c.woken)
+		close(c.wakeup)
 	}
 	clear(q.waiting[:count])
 	if q.waiting = q.waiting[count:]; len(q.waiting) > 0 {
-		close(q.waiting[0].woken)
+		close(q.waiting[0].wakeup)
 	}
 }

@@ -18,7 +18,7 @@ type suspendable struct {
 	done    chan struct{}
 
 	mu          sync.Mutex
-	ends        time.Duration // monotonic
+	deadline    time.Duration // monotonic
 	suspensions int
 	err         error
 }
@@ -28,7 +28,7 @@ type key struct{}
 // After returns a context that ends after a timeout, like that of context.WithTimeout, unless Suspend stops the time.
 func After(parent context.Context, clock env.Clock, timeout time.Duration) (context.Context, context.CancelFunc) {
 	parent, cancel := context.WithCancel(parent)
-	s := &suspendable{Context: parent, clock: clock, timeout: timeout, done: make(chan struct{}), ends: clock.Monotonic() + timeout}
+	s := &suspendable{Context: parent, clock: clock, timeout: timeout, done: make(chan struct{}), deadline: clock.Monotonic() + timeout}
 	go func() {
 		for left := timeout; left > 0; {
 			left = s.remaining(env.Sleep(parent, clock, left))
@@ -41,7 +41,7 @@ func After(parent context.Context, clock env.Clock, timeout time.Duration) (cont
 func (s *suspendable) remaining(parentErr error) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch left := s.ends - s.clock.Monotonic(); {
+	switch left := s.deadline - s.clock.Monotonic(); {
 	case parentErr != nil:
 		s.err = parentErr
 	case s.suspensions > 0:
@@ -69,7 +69,7 @@ func (s *suspendable) adjust(suspensions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.suspensions += suspensions
-	s.ends = s.clock.Monotonic() + s.timeout
+	s.deadline = s.clock.Monotonic() + s.timeout
 }
 
 // Done implements context.Context.

@@ -22,9 +22,9 @@ func WithOutput(page string) string {
 			begin = len(out) + 1
 			out = append(out, line)
 		case line == "```output\n" && len(out) > 1:
-			i = output(&out, lines, i)
+			i = inlineOutputBlock(&out, lines, i)
 		case line == "<!-- prints\n":
-			i = comment(&out, lines, i, begin)
+			i = inlinePrintsComment(&out, lines, i, begin)
 		default:
 			out = append(out, line)
 		}
@@ -32,10 +32,10 @@ func WithOutput(page string) string {
 	return strings.Join(out, "")
 }
 
-// output moves the lines of an output block into the command block before it,
+// inlineOutputBlock moves the lines of an output block into the command block before it,
 // and joins a directly following command block to that one. It returns the
 // index of the last line that it has read.
-func output(out *[]string, lines []string, at int) int {
+func inlineOutputBlock(out *[]string, lines []string, at int) int {
 	end := at + 1 + slices.Index(lines[at+1:], "```\n")
 	(*out)[len(*out)-2] = "\n" // the end of the commands
 	*out = append(*out, "\n")
@@ -50,9 +50,9 @@ func output(out *[]string, lines []string, at int) int {
 	return end
 }
 
-// comment inserts the lines of a "<!-- prints" comment after the commands that
+// inlinePrintsComment inserts the lines of a "<!-- prints" comment after the commands that
 // they refer to.
-func comment(out *[]string, lines []string, at, begin int) int {
+func inlinePrintsComment(out *[]string, lines []string, at, begin int) int {
 	end := at + 1 + slices.Index(lines[at+1:], "-->\n")
 	for _, line := range slices.Backward(lines[at+1 : end]) {
 		number, text, _ := strings.Cut(line, ": ")

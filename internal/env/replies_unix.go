@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directWait is how many milliseconds a read of Replies blocks its thread. During that time it may keep other goroutines from one of the runtime's
+// blockingPollMillis is how many milliseconds a read of Replies blocks its thread. During that time it may keep other goroutines from one of the runtime's
 // processors.
-const directWait = 1
+const blockingPollMillis = 1
 
 // Replies is the reading end of a pipe on which answers usually arrive within microseconds. A read first blocks its thread, which the system wakes
 // directly. Only a longer wait uses the runtime's poller, which wakes additional threads for each answer.
@@ -69,7 +69,7 @@ func withDescriptor(f *os.File, do func(fd int) error) error {
 // Read implements io.Reader.
 func (r *Replies) Read(b []byte) (n int, err error) {
 	err = withDescriptor(r.pipe, func(fd int) (err error) {
-		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, directWait) // the read reports any error
+		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, blockingPollMillis) // the read reports any error
 		n, err = unix.Read(fd, b)
 		return err
 	})

@@ -55,7 +55,7 @@ func (d *Decoder) Unmarshal(text []byte, out any) error {
 
 // UnmarshalItems is json.Unmarshal for the array that json.Marshal makes of the items.
 func (d *Decoder) UnmarshalItems(items []View, out any) error {
-	if v, p := d.target(out); p != nil && p.kind == reflect.Slice && !p.special {
+	if v, p := d.target(out); p != nil && p.kind == reflect.Slice && !p.direct {
 		v.Set(reflect.MakeSlice(v.Type(), len(items), len(items)))
 		s, ok := scanner{escapeHTML: true}, true
 		for i := 0; ok && i < len(items); i++ {
@@ -76,8 +76,8 @@ func (d *Decoder) UnmarshalItems(items []View, out any) error {
 
 // decode reads the next value into v, which is zero.
 func (s *scanner) decode(v reflect.Value, p *plan) bool {
-	if p.special {
-		return s.special(v.Addr().Interface())
+	if p.direct {
+		return s.decodeDirect(v.Addr().Interface())
 	}
 	if s.peek() == 'n' {
 		return s.literal("null")
@@ -161,8 +161,8 @@ func (s *scanner) decodeStruct(v reflect.Value, p *plan) bool {
 	})
 }
 
-// special decodes the types that need no reflection.
-func (s *scanner) special(out any) (ok bool) {
+// decodeDirect decodes the types that need no reflection.
+func (s *scanner) decodeDirect(out any) (ok bool) {
 	switch out := out.(type) {
 	case *any:
 		*out, ok = s.untyped()

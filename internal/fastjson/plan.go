@@ -12,7 +12,7 @@ import (
 // plan says how to decode a type.
 type plan struct {
 	kind    reflect.Kind
-	special bool  // see scanner.special
+	direct  bool  // decoded without reflection; see scanner.decodeDirect
 	element *plan // of a pointer, slice or map
 	fields  []field
 }
@@ -23,15 +23,15 @@ type field struct {
 	plan  *plan
 }
 
-// newPlan returns nil for a type that needs encoding/json. The enclosing types reveal a recursive one.
+// newPlan returns nil for a type that needs encoding/json. enclosing lists the types that contain t, to detect recursion.
 func newPlan(t reflect.Type, enclosing []reflect.Type) *plan {
 	p := &plan{kind: t.Kind()}
 	switch t {
 	case reflect.TypeFor[json.RawMessage](), reflect.TypeFor[View](), reflect.TypeFor[time.Time](), reflect.TypeFor[any](), reflect.TypeFor[map[string]any]():
-		p.special = true
+		p.direct = true
 		return p
 	}
-	if decodesItself(t) || slices.Contains(enclosing, t) {
+	if hasCustomDecoding(t) || slices.Contains(enclosing, t) {
 		return nil
 	}
 	enclosing = append(enclosing, t)
@@ -54,7 +54,7 @@ func newPlan(t reflect.Type, enclosing []reflect.Type) *plan {
 	return nil
 }
 
-func decodesItself(t reflect.Type) bool {
+func hasCustomDecoding(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) ||
 		t == reflect.TypeFor[json.Number]()

@@ -139,7 +139,7 @@ func (s *scanner) object(member func(name []byte) bool) bool {
 	})
 }
 
-// entries is object for the keys of a map.
+// entries is like object, but passes the names as strings for use as map keys. It reuses the strings of earlier maps.
 func (s *scanner) entries(entry func(key string) bool) bool {
 	position := 0
 	return s.object(func(name []byte) bool {

@@ -10,8 +10,7 @@
 // once the feature is stored. The other levels only select a format or a
 // message that both sides can read.
 //
-// To add a level, append a constant and a row, and raise Current. Numbers go
-// over the wire, so they are never changed or reused.
+// To add a level, append a constant and an entry in table, and raise Current. Numbers go over the wire, so they are never changed or reused.
 package feature
 
 import (
@@ -22,7 +21,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// The feature levels. Level 1 is version 0.1.0, and 12 is unused.
+// The feature levels. Each comment says what a location at that level does. Level 1 is version 0.1.0, and 12 is unused.
 const (
 	// Forms reads snapshots in the current storage formats. Lower levels get a converted snapshot.
 	Forms = 2
@@ -78,20 +77,20 @@ const (
 	Current = LargeClasses
 )
 
-// row describes a level in error messages.
-type row struct {
+// levelInfo describes a level in error messages.
+type levelInfo struct {
 	name string
 	risk string // what an older version would do wrong; empty for a level that no declaration requires
-	// ignoreUnheard lets Require pass while a member is unreachable.
-	ignoreUnheard bool
+	// ignoreUnreachable lets Require pass while a member is unreachable.
+	ignoreUnreachable bool
 }
 
-var table = [Current + 1]row{
+var table = [Current + 1]levelInfo{
 	Forms:    {name: "current snapshot forms"},
 	Eager:    {name: "eager heartbeats"},
 	Promises: {name: "promises", risk: "its writes would break them"},
 	// An administrator must be able to revoke rights during an outage.
-	Roles:               {name: "roles", risk: "would give their holders all rights", ignoreUnheard: true},
+	Roles:               {name: "roles", risk: "would give their holders all rights", ignoreUnreachable: true},
 	Streams:             {name: "streams", risk: "could not apply the log after the first message"},
 	Compaction:          {name: "the compaction of streams", risk: "would delete messages that are to be kept"},
 	Strippable:          {name: "streams whose messages can leave the log"},
@@ -106,7 +105,7 @@ var table = [Current + 1]row{
 	ChunkRecords:        {name: "records of bulk chunks"},
 	TimeZones:           {name: "schedules with time zones, macros, full names or ranges that wrap around", risk: "would not run them"},
 	// As with Roles, an administrator must be able to narrow a pattern during an outage.
-	Topics:   {name: "topics in roles and pipelines", risk: "could not read the role or pipeline", ignoreUnheard: true},
+	Topics:   {name: "topics in roles and pipelines", risk: "could not read the role or pipeline", ignoreUnreachable: true},
 	Webhooks: {name: "signed requests, their own idempotency keys and the retry of faults", risk: "would not send such requests correctly"},
 	Cells:    {name: "state tables and the newer forms of pipelines", risk: "could not read the state or the program"},
 
@@ -135,7 +134,7 @@ func Require(ctx context.Context, clock env.Clock, fabric string, lowest func() 
 	deadline := clock.Monotonic() + contactTimeout
 	for {
 		switch lowestLevel := lowest(); {
-		case lowestLevel >= level, lowestLevel == 0 && r.ignoreUnheard:
+		case lowestLevel >= level, lowestLevel == 0 && r.ignoreUnreachable:
 			return nil
 		case lowestLevel > 0:
 			return fmt.Errorf("a location of fabric %s runs a version that does not know %s, and %s: upgrade all locations, then declare again", fabric, r.name, r.risk)

@@ -45,7 +45,7 @@ func measureTypes(p *Package) (out []measure) {
 	wrapped := declaredTypes(p)
 	methods := map[string]int{}
 	eachFunction(p, func(_ *File, d *ast.FuncDecl) {
-		name := subjectOf(d)
+		name := receiverTypeName(d)
 		for range len(wrapped) { // bounded, because two types can wrap each other
 			inner := wrapped[name]
 			if _, declared := wrapped[inner]; !declared {
@@ -87,8 +87,8 @@ func declaredTypes(p *Package) map[string]string {
 	return wrapped
 }
 
-// subjectOf returns the type of the receiver, or of the first parameter that is not a context.
-func subjectOf(d *ast.FuncDecl) string {
+// receiverTypeName returns the type of the receiver, or of the first parameter that is not a context.
+func receiverTypeName(d *ast.FuncDecl) string {
 	if d.Recv.NumFields() > 0 {
 		return typeName(d.Recv.List[0].Type)
 	}

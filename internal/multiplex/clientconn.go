@@ -23,7 +23,7 @@ var (
 
 const maxBodyBytes = 1 << 30
 
-// Request is a part as a client sends it.
+// Request is a part (one multiplexed request) as a client sends it.
 type Request struct {
 	Fields Fields
 	Body   []byte
@@ -48,8 +48,8 @@ type clientConn struct {
 	mu       sync.Mutex
 	pending  map[uint32]*pendingCall
 	lastID   uint32
-	received uint64 // frames
-	retired  bool   // it takes no more calls, and closes after the last
+	received uint64 // the number of frames received
+	draining bool   // it takes no more calls, and closes after the last
 }
 
 // pendingCall is guarded by the connection's mutex until done is signalled.
@@ -84,7 +84,7 @@ func (c *clientConn) run() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.retireLocked()
+	c.drainLocked()
 	for _, call := range c.pending {
 		c.complete(call, fmt.Errorf("%w: %w", ErrBroken, err))
 	}
@@ -102,7 +102,7 @@ func (c *clientConn) receive(f frame) error {
 	c.received++
 	switch call := c.pending[f.id]; {
 	case f.kind == kindGoAway:
-		c.retireLocked()
+		c.drainLocked()
 	case call == nil: // it was cancelled
 	case f.kind == kindReply:
 		call.payload = f.payload
@@ -126,19 +126,19 @@ func (c *clientConn) complete(call *pendingCall, err error) {
 	delete(c.pending, call.id)
 	call.err = err
 	call.done <- struct{}{}
-	if c.retired {
-		c.retireLocked()
+	if c.draining {
+		c.drainLocked()
 	}
 }
 
-func (c *clientConn) retire() {
+func (c *clientConn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.retireLocked()
+	c.drainLocked()
 }
 
-func (c *clientConn) retireLocked() {
-	if c.retired = true; len(c.pending) == 0 {
+func (c *clientConn) drainLocked() {
+	if c.draining = true; len(c.pending) == 0 {
 		c.out.close()
 		go c.stream.Close() // this ends a blocked write, and can itself block with TLS
 	}
@@ -149,14 +149,14 @@ func (c *clientConn) cancelLocked(call *pendingCall, cause error) {
 	c.complete(call, cause)
 }
 
-// abandon gives up a call, unless it has ended or is receiving a reply that the caller still wants.
+// abandon cancels a call that is still pending. With unlessBegun, it spares a call whose reply has begun to arrive.
 func (c *clientConn) abandon(call *pendingCall, cause error, unlessBegun bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pending[call.id] != call || unlessBegun && call.size > 0 {
 		return
 	}
-	c.retired = c.retired || c.received == call.received // a silent connection may be dead, and must not swallow further calls
+	c.draining = c.draining || c.received == call.received // a silent connection may be dead, and must not swallow further calls
 	c.cancelLocked(call, cause)
 }
 
@@ -167,11 +167,11 @@ func (c *clientConn) start(r *Request) *pendingCall {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.retired || len(c.pending) >= maxParts {
+	if c.draining || len(c.pending) >= maxParts {
 		return nil
 	}
 	if c.lastID++; c.lastID == 0 { // ids are never reused
-		c.retireLocked()
+		c.drainLocked()
 		return nil
 	}
 	if sent, _ := c.out.trySend(frame{c.lastID, kindRequest, r.Body}, &r.Fields); !sent {

@@ -182,7 +182,7 @@ func TestCancellationEndsOnePart(t *testing.T) {
 		}
 		r.expect(t, "/cursor", ErrNotRun) // the connection was silent
 		close(r.release)
-		pass(2 * redialPause)
+		pass(2 * redialDelay)
 		r.overlap()
 		r.expect(t, "/cursor", nil)
 	})
@@ -279,7 +279,7 @@ func TestFallback(t *testing.T) {
 				t.Errorf("%d attempts within a minute", r.dials.Load())
 			}
 			r.proxy = nil
-			pass(declinedPause)
+			pass(declinedRedialDelay)
 			r.overlap()
 			r.expect(t, "/cursor", nil)
 		})

@@ -25,12 +25,12 @@ type part struct {
 	url     url.URL
 	body    partBody
 
-	header http.Header // borrowed from the worker
-	buffer []byte      // likewise; the unsent end of the reply's body
-	status int
-	values [len(replyHeaders)]string
-	isHead bool
-	broken atomic.Bool
+	header            http.Header // borrowed from the worker
+	buffer            []byte      // likewise; the unsent end of the reply's body
+	status            int
+	replyHeaderValues [len(replyHeaders)]string
+	isHead            bool
+	broken            atomic.Bool
 }
 
 type partBody struct{ bytes.Reader }
@@ -49,7 +49,7 @@ func (p *part) serve() {
 	p.handle(request)
 	fields := Fields{Status: strconv.Itoa(p.status)}
 	for i, field := range replyHeaders {
-		fields[field] = p.values[i]
+		fields[field] = p.replyHeaderValues[i]
 	}
 	if p.status == 0 || p.broken.Load() || fields.size() > math.MaxUint16 {
 		out.send(ctx, frame{id: p.id, kind: kindReset}, nil)
@@ -111,7 +111,7 @@ func (p *part) WriteHeader(status int) {
 	p.status = status
 	for i, field := range replyHeaders {
 		if values := p.header[headerNames[field]]; len(values) > 0 {
-			p.values[i] = values[0]
+			p.replyHeaderValues[i] = values[0]
 		}
 	}
 }

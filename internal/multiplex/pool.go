@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	minOverlaps      = 16 // calls that must overlap with another one before a connection is worth opening
-	handshakeTimeout = 10 * time.Second
-	idleInterval     = 20 * time.Second // twice this is below the usual timeout of proxies
-	redialPause      = time.Second
-	declinedPause    = 5 * time.Minute
-	maxEndpoints     = 1024
+	minOverlaps         = 16 // calls that must overlap with another one before a connection is worth opening
+	handshakeTimeout    = 10 * time.Second
+	idleInterval        = 20 * time.Second // twice this is below the usual timeout of proxies
+	redialDelay         = time.Second
+	declinedRedialDelay = 5 * time.Minute
+	maxEndpoints        = 1024
 )
 
 var errDeclined = errors.New("the server or a proxy does not multiplex")
@@ -118,7 +118,7 @@ func (e *Endpoint) close() {
 		e.stop()
 	}
 	if conn := e.conn.Load(); conn != nil {
-		conn.retire()
+		conn.drain()
 	}
 }
 
@@ -132,11 +132,11 @@ func (e *Endpoint) countOverlap() {
 	e.stop = stop
 	go func() {
 		defer stop()
-		pause := redialPause
+		pause := redialDelay
 		if stream, err := e.dial(ctx); err == nil {
-			e.keep(ctx, newClientConn(stream, e.pool.clock))
+			e.serveUntilIdle(ctx, newClientConn(stream, e.pool.clock))
 		} else if errors.Is(err, errDeclined) && ctx.Err() == nil {
-			pause = declinedPause
+			pause = declinedRedialDelay
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -144,8 +144,8 @@ func (e *Endpoint) countOverlap() {
 	}()
 }
 
-// keep offers a connection to calls until it ends or is idle.
-func (e *Endpoint) keep(ctx context.Context, conn *clientConn) {
+// serveUntilIdle offers a connection to calls until it ends or is idle.
+func (e *Endpoint) serveUntilIdle(ctx context.Context, conn *clientConn) {
 	ctx, ended := context.WithCancel(ctx)
 	go func() {
 		defer ended()
@@ -158,7 +158,7 @@ func (e *Endpoint) keep(ctx context.Context, conn *clientConn) {
 		}
 	}
 	e.conn.Store(nil)
-	conn.retire()
+	conn.drain()
 }
 
 func (e *Endpoint) dial(ctx context.Context) (io.ReadWriteCloser, error) {
@@ -176,7 +176,7 @@ func (e *Endpoint) dial(ctx context.Context) (io.ReadWriteCloser, error) {
 		return nil, err
 	}
 	stream, upgraded := response.Body.(io.ReadWriteCloser)
-	if upgraded && response.Header.Get("Upgrade") == Protocol && echoes(ctx, stream) {
+	if upgraded && response.Header.Get("Upgrade") == Protocol && probe(ctx, stream) {
 		return stream, nil
 	}
 	_ = response.Body.Close() // nothing more is read
@@ -186,13 +186,13 @@ func (e *Endpoint) dial(ctx context.Context) (io.ReadWriteCloser, error) {
 	return nil, errDeclined
 }
 
-// echoes reports whether frames pass in both directions. A proxy may forward the upgrade and nothing after it.
-func echoes(ctx context.Context, stream io.ReadWriteCloser) bool {
-	keep := context.AfterFunc(ctx, func() { _ = stream.Close() })
+// probe sends a ping, and reports whether frames pass in both directions. A proxy may forward the upgrade and nothing after it.
+func probe(ctx context.Context, stream io.ReadWriteCloser) bool {
+	stopClose := context.AfterFunc(ctx, func() { _ = stream.Close() })
 	ping, echo := appendFrame(nil, frame{kind: kindPing}, nil), make([]byte, prefixBytes)
 	_, err := stream.Write(ping)
 	if err == nil {
 		_, err = io.ReadFull(stream, echo)
 	}
-	return keep() && err == nil && bytes.Equal(ping, echo)
+	return stopClose() && err == nil && bytes.Equal(ping, echo)
 }

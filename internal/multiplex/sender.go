@@ -17,10 +17,10 @@ const (
 type sender struct {
 	wake chan struct{}
 
-	mu     sync.Mutex
-	queued []byte
-	room   chan struct{} // closed when the queue empties; nil unless a goroutine waits for that
-	closed bool
+	mu         sync.Mutex
+	queued     []byte
+	spaceFreed chan struct{} // closed when the queue empties; nil unless a goroutine waits for that
+	closed     bool
 }
 
 func newSender() *sender { return &sender{wake: make(chan struct{}, 1)} }
@@ -49,10 +49,10 @@ func (s *sender) trySend(f frame, fields *Fields) (sent bool, room <-chan struct
 	}
 	full := len(s.queued) >= maxQueuedBytes || f.kind == kindChunk && len(s.queued) >= maxQueuedChunkBytes
 	if full && f.kind != kindCancel && f.kind != kindGoAway { // there is at most one of these for each part or connection
-		if s.room == nil {
-			s.room = make(chan struct{})
+		if s.spaceFreed == nil {
+			s.spaceFreed = make(chan struct{})
 		}
-		return false, s.room
+		return false, s.spaceFreed
 	}
 	if len(s.queued) == 0 {
 		signal(s.wake)
@@ -71,13 +71,14 @@ func (s *sender) close() {
 }
 
 func (s *sender) releaseWaiters() {
-	if s.room != nil {
-		close(s.room)
-		s.room = nil
+	if s.spaceFreed != nil {
+		close(s.spaceFreed)
+		s.spaceFreed = nil
 	}
 }
 
-// run writes until close or an error. While busy reports other parts, the goroutines that are ready to run may add their frames first.
+// run writes until close or an error. If busy reports other requests in flight, it yields before a write, so that runnable
+// goroutines can add their frames.
 func (s *sender) run(w io.Writer, busy func() bool) (err error) {
 	defer s.close()
 	var batch []byte

@@ -37,7 +37,7 @@ type Server struct {
 	stop     context.CancelFunc
 }
 
-// NewServer returns a server that passes each part to the handler.
+// NewServer returns a server that passes each part (one multiplexed request) to the handler.
 func NewServer(handler http.Handler, clock env.Clock, log *slog.Logger) *Server {
 	s := &Server{handler: handler, clock: clock, log: log}
 	s.draining, s.drain = context.WithCancel(context.Background())
@@ -47,10 +47,10 @@ func NewServer(handler http.Handler, clock env.Clock, log *slog.Logger) *Server 
 
 // Requested reports whether a request asks for multiplexing, so that Serve can take it.
 func Requested(r *http.Request) bool {
-	return r.Method == http.MethodPost && r.URL.RawQuery == "" && len(r.Header) <= maxHeaders && (asksUpgrade(r) || r.Header.Get("Content-Type") == MediaType)
+	return r.Method == http.MethodPost && r.URL.RawQuery == "" && len(r.Header) <= maxHeaders && (isUpgradeRequest(r) || r.Header.Get("Content-Type") == MediaType)
 }
 
-func asksUpgrade(r *http.Request) bool {
+func isUpgradeRequest(r *http.Request) bool {
 	return r.ProtoMajor == 1 && r.ProtoMinor == 1 && r.ContentLength == 0 && r.Header.Get("Upgrade") == Protocol &&
 		strings.EqualFold(r.Header.Get("Connection"), "upgrade")
 }
@@ -60,7 +60,7 @@ func asksUpgrade(r *http.Request) bool {
 func (s *Server) Serve(w http.ResponseWriter, r *http.Request, prefix string) error {
 	c := newServerConn(s, r, prefix)
 	defer c.abort()
-	if asksUpgrade(r) {
+	if isUpgradeRequest(r) {
 		return s.serveUpgrade(w, r, c)
 	}
 	return s.servePost(w, r, c)
@@ -119,7 +119,7 @@ func (s *Server) servePost(w http.ResponseWriter, r *http.Request, c *serverConn
 		for _, f := range frames {
 			c.receive(f)
 		}
-		c.refuseMore()
+		c.stopAccepting()
 		<-c.drained
 		c.out.close()
 	}()

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// serverConn holds the running parts of an upgraded connection or of one POST.
+// serverConn holds the running parts (multiplexed requests) of an upgraded connection or of one POST.
 type serverConn struct {
 	server    *Server
 	template  *http.Request // has the address, host and context values of the opening request
@@ -92,8 +92,8 @@ func (c *serverConn) busy() bool {
 	return len(c.running) > 0
 }
 
-// idle reports whether no part has run since the last call.
-func (c *serverConn) idle() bool {
+// checkIdle reports whether no part has run since the last call.
+func (c *serverConn) checkIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	used := c.used
@@ -101,7 +101,7 @@ func (c *serverConn) idle() bool {
 	return !used && len(c.running) == 0
 }
 
-func (c *serverConn) refuseMore() {
+func (c *serverConn) stopAccepting() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.refusing && len(c.running) == 0 {
@@ -113,7 +113,7 @@ func (c *serverConn) refuseMore() {
 // abort cancels all parts and discards their replies.
 func (c *serverConn) abort() {
 	c.out.close()
-	c.refuseMore()
+	c.stopAccepting()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.running {
@@ -132,11 +132,11 @@ func (c *serverConn) supervise(ctx context.Context) {
 		case <-c.server.draining.Done():
 			open = false
 		case <-timer.C():
-			open = !c.idle()
+			open = !c.checkIdle()
 			timer.Reset(clientTimeout)
 		}
 	}
-	c.refuseMore()
+	c.stopAccepting()
 	c.out.trySend(frame{kind: kindGoAway}, nil)
 	select {
 	case <-ctx.Done():

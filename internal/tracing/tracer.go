@@ -42,13 +42,13 @@ type Tracer struct {
 	ratio   float64
 
 	// The budgets are separate, so that clients who ask for traces cannot displace the location's own sample.
-	sampled, requested, messages budget
+	sampled, requested, messages tokenBucket
 }
 
 // New returns a tracer that samples a ratio of the requests, but no more than perSecond.
 func New(backend Backend, e env.Env, ratio float64, perSecond int64) *Tracer {
 	rate := float64(perSecond)
-	return &Tracer{backend: backend, env: e, ratio: ratio, sampled: budget{rate: rate}, requested: budget{rate: rate}, messages: budget{rate: rate * messagesPerTrace}}
+	return &Tracer{backend: backend, env: e, ratio: ratio, sampled: tokenBucket{rate: rate}, requested: tokenBucket{rate: rate}, messages: tokenBucket{rate: rate * messagesPerTrace}}
 }
 
 // Request starts the span of a request, or returns nil if it is not sampled. traceparent is the client's header, if it sent one. A request
@@ -79,8 +79,8 @@ func (t *Tracer) Message(parent Context, operation, stream string) *Span {
 	return start(t.backend, new(atomic.Int64), parent, Consumer, operation+" "+stream)
 }
 
-// budget is a token bucket that holds the tokens of one second.
-type budget struct {
+// tokenBucket is a rate limiter whose burst size is one second's worth of tokens.
+type tokenBucket struct {
 	rate float64 // per second
 
 	mu   sync.Mutex
@@ -88,7 +88,7 @@ type budget struct {
 	at   time.Duration // monotonic time for which used was computed
 }
 
-func (b *budget) take(clock env.Clock) bool {
+func (b *tokenBucket) take(clock env.Clock) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := clock.Monotonic()

@@ -24,7 +24,7 @@ func TestRecorderKeepsTheContract(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, func(*testing.T) kv.DB {
 		s := NewShipper(Config{DB: memory.New(memory.Options{}), Env: env.Real(), Repository: &Repository{}, BufferBytes: 1 << 20})
-		s.recorder.begin()
+		s.recorder.beginGeneration()
 		return s.DB()
 	})
 }

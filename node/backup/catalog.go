@@ -22,7 +22,8 @@ type segmentEntry struct {
 	untilMs int64 // this segment and those before it have all batches before that time
 }
 
-// snapshotEntry is a state from which a restore can replay the log, a "start": either a snapshot or a link.
+// snapshotEntry is a starting point ("start") from which a restore can replay the log: a snapshot, or a link to the end of an
+// earlier generation. A generation is an unbroken sequence of log segments.
 type snapshotEntry struct {
 	Object
 	serial int64     // orders snapshots even if a clock was set back
@@ -94,8 +95,8 @@ func (r *Repository) catalog(ctx context.Context) (*catalog, error) {
 	return c, err
 }
 
-// follow returns the unbroken run of segments after a snapshot, up to the one that covers wantMs, and the time that they reach.
-func (c *catalog) follow(s snapshotEntry, wantMs int64) (segments []Object, endMs int64) {
+// segmentsAfter returns the unbroken run of segments after a snapshot, up to the one that covers wantMs, and the time that they reach.
+func (c *catalog) segmentsAfter(s snapshotEntry, wantMs int64) (segments []Object, endMs int64) {
 	endMs = s.timeMs
 	for id := s.next; endMs < wantMs; id.number++ {
 		segment, found := c.segments[id]
@@ -127,7 +128,7 @@ func (c *catalog) ranges() (all []Range) {
 		if s.next.number < reached[s.next.generation] {
 			continue
 		}
-		segments, endMs := c.follow(s, endOfTime)
+		segments, endMs := c.segmentsAfter(s, endOfTime)
 		reached[s.next.generation] = s.next.number + int64(len(segments))
 		all = append(all, Range{time.UnixMilli(s.timeMs).UTC(), time.UnixMilli(endMs).UTC(), s.next.generationName()})
 	}

@@ -79,7 +79,7 @@ func (c *catalog) resolveLinks() {
 			continue
 		}
 		parent := c.starts[index]
-		segments, endMs := c.follow(parent, endOfTime)
+		segments, endMs := c.segmentsAfter(parent, endOfTime)
 		if len(segments) > 0 && parent.next.number+int64(len(segments)) == l.after.number {
 			c.starts = slices.Insert(c.starts, index+1, snapshotEntry{Object: l.Object, next: segmentID{l.generation, 0}, timeMs: endMs + 1, parent: &parent})
 		}
@@ -117,13 +117,13 @@ func (spans logSpans) overlap(afterMs, beforeMs int64) bool {
 	return false
 }
 
-// chain returns the snapshot that a start rests on, and the segments and links that lead from there to a time.
-func (c *catalog) chain(s snapshotEntry, wantMs int64) (snapshot snapshotEntry, log []Object) {
-	own, _ := c.follow(s, wantMs)
+// restoreChain returns the snapshot on which the starting point s is based, and the segments and links that lead from there to wantMs.
+func (c *catalog) restoreChain(s snapshotEntry, wantMs int64) (snapshot snapshotEntry, log []Object) {
+	own, _ := c.segmentsAfter(s, wantMs)
 	if s.parent == nil {
 		return s, own
 	}
-	snapshot, log = c.chain(*s.parent, endOfTime)
+	snapshot, log = c.restoreChain(*s.parent, endOfTime)
 	return snapshot, append(append(log, s.Object), own...)
 }
 
@@ -148,7 +148,7 @@ func (c *catalog) neededByLinks(generations map[uint64]bool) map[string]bool {
 		if s.parent == nil || !generations[s.next.generation] || needed[s.Name] {
 			continue
 		}
-		snapshot, log := c.chain(s, endOfTime)
+		snapshot, log := c.restoreChain(s, endOfTime)
 		for _, o := range append(log, snapshot.Object) {
 			needed[o.Name] = true
 		}

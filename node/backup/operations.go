@@ -39,10 +39,10 @@ func appendOperation(to []byte, kind byte, key, operand []byte) []byte {
 	return appendBytes(appendBytes(append(to, kind), key), operand)
 }
 
-// Filter reports whether any key from first to last, both included, is wanted. A nil Filter wants all.
+// Filter reports whether any key from first to last, both included, is to be restored. A nil Filter includes all keys.
 type Filter func(first, last []byte) bool
 
-func (f Filter) wants(first, last []byte) bool { return f == nil || f(first, last) }
+func (f Filter) includes(first, last []byte) bool { return f == nil || f(first, last) }
 
 func replayOperations(to kv.Batch, operations []byte, filter Filter) error {
 	for len(operations) > 0 && operations[0] != opVoid {
@@ -57,7 +57,7 @@ func replayOperations(to kv.Batch, operations []byte, filter Filter) error {
 		switch kind := operations[0]; {
 		case kind == opDeleteRange:
 			to.DeleteRange(key, operand)
-		case !filter.wants(key, key):
+		case !filter.includes(key, key):
 		case kind == opSet:
 			to.Set(key, operand)
 		case kind == opDelete:

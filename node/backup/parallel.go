@@ -9,8 +9,8 @@ import (
 // parallelRequests hides the latency of the object store, and bounds the objects in memory.
 const parallelRequests = 6
 
-// inOrder runs work for several items at once, and passes the results to use in the order of the items. It stops at the first error.
-func inOrder[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Context, I) (R, error), use func(I, R) error) error {
+// parallelInOrder runs work for several items at once, and passes the results to use in the order of the items. It stops at the first error.
+func parallelInOrder[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Context, I) (R, error), use func(I, R) error) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	ctx, cancel := context.WithCancel(ctx)

@@ -34,7 +34,7 @@ type openSegment struct {
 	data       []byte
 	batches    []appliedBatch
 	untilMs    int64
-	end        error // why the generation ends with this segment, nil if it goes on
+	endReason  error // why the generation ends with this segment, nil if it goes on
 }
 
 type appliedBatch struct {
@@ -46,11 +46,11 @@ type appliedBatch struct {
 // recorder is a store that copies its batches into segments.
 type recorder struct {
 	kv.DB
-	env      env.Env
-	limit    int64         // of buffered
-	buffered atomic.Int64  // bytes that are recorded and not uploaded
-	due      chan struct{} // the open segment should be cut now
-	buffers  sync.Pool     // of *[]byte, for the operations of batches
+	env         env.Env
+	maxBuffered int64         // in bytes
+	buffered    atomic.Int64  // bytes that are recorded and not uploaded
+	cutDue      chan struct{} // the open segment should be cut now
+	buffers     sync.Pool     // of *[]byte, for the operations of batches
 
 	// The locks are taken in this order. Apply may wait for other machines, so it runs without mu.
 	applying sync.RWMutex // shared during Apply; exclusive while the store and the segment must agree
@@ -88,7 +88,7 @@ func (b *recordedBatch) record(kind byte, key, operand []byte) {
 		b.stripes |= stripeOf(key)
 	}
 	*b.operations = appendOperation(*b.operations, kind, key, operand)
-	b.oversized = int64(len(*b.operations)) > min(b.recorder.limit, maxBatchBytes)
+	b.oversized = int64(len(*b.operations)) > min(b.recorder.maxBuffered, maxBatchBytes)
 }
 
 func (b *recordedBatch) Set(key, value []byte) {
@@ -123,8 +123,8 @@ func (r *recorder) Apply(batch kv.Batch) (kv.Pending, error) {
 	if r.closed {
 		return nil, kv.ErrClosed
 	}
-	r.stripes.each(b.stripes, (*sync.Mutex).Lock)
-	defer r.stripes.each(b.stripes, (*sync.Mutex).Unlock)
+	r.stripes.forEach(b.stripes, (*sync.Mutex).Lock)
+	defer r.stripes.forEach(b.stripes, (*sync.Mutex).Unlock)
 	// The batch is recorded before it is visible, so that it precedes every batch that depends on it.
 	s, index := r.append(b)
 	pending, err := r.DB.Apply(b.Batch)
@@ -155,16 +155,16 @@ var (
 // advance moves the open segment to the present, and reports whether it takes batches. The caller holds mu.
 func (r *recorder) advance() bool {
 	s := r.open
-	if s == nil || s.end != nil {
+	if s == nil || s.endReason != nil {
 		return false
 	}
 	now := r.env.Clock.WallMs()
 	if now < s.untilMs-clockToleranceMs {
-		s.end = errClockBack
-		signal(r.due)
+		s.endReason = errClockBack
+		signal(r.cutDue)
 	}
 	s.untilMs = max(s.untilMs, now)
-	return s.end == nil
+	return s.endReason == nil
 }
 
 // append records a batch and returns its place. The segment is nil if no generation takes it.
@@ -175,22 +175,22 @@ func (r *recorder) append(b *recordedBatch) (_ *openSegment, index int) {
 		return nil, 0
 	}
 	s, start, size := r.open, len(r.open.data), len(*b.operations)
-	if b.oversized || r.buffered.Load()+int64(size) > r.limit || start+size > maxBatchBytes {
-		s.end = errBufferFull
-		signal(r.due)
+	if b.oversized || r.buffered.Load()+int64(size) > r.maxBuffered || start+size > maxBatchBytes {
+		s.endReason = errBufferFull
+		signal(r.cutDue)
 		return nil, 0
 	}
 	s.data = appendBatch(s.data, s.untilMs, *b.operations)
 	s.batches = append(s.batches, appliedBatch{start: start, end: len(s.data), timeMs: s.untilMs})
 	r.buffered.Add(int64(len(s.data) - start))
-	if full := int(min(segmentBytes, r.limit/4)); start < full && len(s.data) >= full {
-		signal(r.due)
+	if full := int(min(segmentBytes, r.maxBuffered/4)); start < full && len(s.data) >= full {
+		signal(r.cutDue)
 	}
 	return s, len(s.batches) - 1
 }
 
-// begin starts a generation unless one is running.
-func (r *recorder) begin() (begun bool) {
+// beginGeneration starts a generation unless one is running.
+func (r *recorder) beginGeneration() (begun bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.open != nil {
@@ -210,8 +210,10 @@ func (r *recorder) barrier() error {
 	return pending.Wait()
 }
 
-// isOnlyFull reports whether a full disk has refused a batch, and lost none.
-func isOnlyFull(err error) bool { return errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrSync) }
+// isFullWithoutLoss reports whether a full disk has refused a batch, and lost none.
+func isFullWithoutLoss(err error) bool {
+	return errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrSync)
+}
 
 func waitForAll(batches []kv.Pending) error {
 	for _, pending := range batches {
@@ -231,10 +233,10 @@ func (r *recorder) cut(spare []byte) *openSegment {
 	r.applying.Lock()
 	r.mu.Lock()
 	s := r.open
-	if r.advance() && r.buffered.Load() > r.limit { // even empty segments add up
-		s.end = errBufferFull
+	if r.advance() && r.buffered.Load() > r.maxBuffered { // even empty segments add up
+		s.endReason = errBufferFull
 	}
-	if r.open = nil; s != nil && s.end == nil {
+	if r.open = nil; s != nil && s.endReason == nil {
 		r.open = &openSegment{generation: s.generation, number: s.number + 1, untilMs: s.untilMs, data: spare[:0]}
 	}
 	r.mu.Unlock()
@@ -254,20 +256,20 @@ func (r *recorder) cut(spare []byte) *openSegment {
 		durable = b
 	}
 	if err == nil {
-		if err = r.barrier(); isOnlyFull(err) {
+		if err = r.barrier(); isFullWithoutLoss(err) {
 			err = nil
 		}
 	}
 	if err != nil {
 		r.buffered.Add(int64(durable.end - len(s.data)))
-		s.data, s.untilMs, s.end = s.data[:durable.end], durable.timeMs, err
-		r.abandon()
+		s.data, s.untilMs, s.endReason = s.data[:durable.end], durable.timeMs, err
+		r.abandonGeneration()
 	}
 	return s
 }
 
-// abandon ends the generation without its open segment.
-func (r *recorder) abandon() {
+// abandonGeneration ends the generation without its open segment.
+func (r *recorder) abandonGeneration() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.open != nil {
@@ -298,7 +300,7 @@ func (r *recorder) position() (*position, error) {
 	r.applying.Unlock()
 	p.next.generation = p.generation.id
 	err := r.barrier()
-	if isOnlyFull(err) && !r.bypassed {
+	if isFullWithoutLoss(err) && !r.bypassed {
 		err = waitForAll(latest[:])
 	}
 	if err != nil {

@@ -148,7 +148,7 @@ func (r *Repository) read(ctx context.Context, name string) ([]byte, error) {
 	return content, nil
 }
 
-// isUnreadable tells damage or a missing key of one object from a failure of the object store.
+// isUnreadable distinguishes damage or a missing key of one object from a failure of the object store.
 func isUnreadable(err error) bool {
 	return errors.Is(err, ErrDamaged) || errors.Is(err, encrypted.ErrKey)
 }

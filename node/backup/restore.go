@@ -45,7 +45,7 @@ func (r *Repository) Plan(ctx context.Context, at Point) (*Plan, error) {
 			return nil, err
 		}
 	}
-	timeMs, what := c.newest(at.Generation), "its newest writes, of "
+	timeMs, what := c.newestTimeMs(at.Generation), "its newest writes, of "
 	if at.Time != nil {
 		timeMs, p.beforeMs, what = at.Time.UnixMilli(), at.Time.UnixMilli(), ""
 	}
@@ -60,7 +60,7 @@ func (r *Repository) Plan(ctx context.Context, at Point) (*Plan, error) {
 		return nil, c.ambiguityError()
 	}
 	var snapshot snapshotEntry
-	snapshot, p.segments = c.chain(bases[0], p.beforeMs)
+	snapshot, p.segments = c.restoreChain(bases[0], p.beforeMs)
 	if p.manifest, err = r.manifest(ctx, snapshot); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (c *catalog) ambiguityError() error {
 func (c *catalog) currentGeneration() (name string, laterLog time.Time, err error) {
 	last := c.lastSuccessor(c.snapshots[len(c.snapshots)-1])
 	name = last.next.generationName()
-	endMs, firstUploadMs, lastUploadMs := c.newest(name), last.Modified.UnixMilli(), last.Modified.UnixMilli()
+	endMs, firstUploadMs, lastUploadMs := c.newestTimeMs(name), last.Modified.UnixMilli(), last.Modified.UnixMilli()
 	for id, s := range c.segments {
 		if id.generation == last.next.generation {
 			firstUploadMs, lastUploadMs = min(firstUploadMs, s.Modified.UnixMilli()), max(lastUploadMs, s.Modified.UnixMilli())
@@ -104,8 +104,8 @@ func (id segmentID) matches(generation string) bool {
 	return generation == "" || generation == id.generationName()
 }
 
-// newest returns the latest time that any object has, whether it can be restored or not.
-func (c *catalog) newest(generation string) (timeMs int64) {
+// newestTimeMs returns the latest time that any object has, whether it can be restored or not.
+func (c *catalog) newestTimeMs(generation string) (timeMs int64) {
 	for _, s := range c.snapshots {
 		if s.next.matches(generation) {
 			timeMs = max(timeMs, s.timeMs)
@@ -127,7 +127,7 @@ func (c *catalog) bases(timeMs int64, generation string) (found []snapshotEntry)
 			continue
 		}
 		tried[s.next.generation] = true
-		if _, endMs := c.follow(s, timeMs); endMs >= timeMs {
+		if _, endMs := c.segmentsAfter(s, timeMs); endMs >= timeMs {
 			found = append(found, s)
 		}
 	}
@@ -144,7 +144,7 @@ func (p Plan) WithoutLog() *Plan {
 func (p Plan) Restore(ctx context.Context, db kv.DB, filter Filter, progress func(done, total int64)) error {
 	var objects []Object
 	for _, c := range p.manifest.Chunks {
-		if filter.wants(c.First, c.Last) {
+		if filter.includes(c.First, c.Last) {
 			objects = append(objects, Object{Name: c.Name, Size: c.Size})
 		}
 	}
@@ -152,7 +152,7 @@ func (p Plan) Restore(ctx context.Context, db kv.DB, filter Filter, progress fun
 	objects = append(objects, p.segments...)
 	index, done, total := 0, int64(0), totalSize(objects)
 	read := func(ctx context.Context, o Object) ([]byte, error) { return p.repository.read(ctx, o.Name) }
-	return inOrder(ctx, slices.Values(objects), read, func(o Object, content []byte) (err error) {
+	return parallelInOrder(ctx, slices.Values(objects), read, func(o Object, content []byte) (err error) {
 		batch := db.NewBatch()
 		switch {
 		case index < chunks:

@@ -11,7 +11,8 @@ import (
 // orphanGrace is how long a chunk without a snapshot stays, because another process may be writing that snapshot.
 const orphanGrace = 24 * time.Hour
 
-// prune deletes what no time within the retention needs. It runs right after a snapshot, and keeps the last snapshot from before that period.
+// prune deletes the objects that are not needed to restore any time within the retention period. It runs right after a
+// snapshot, and keeps the last snapshot from before that period.
 func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Duration) error {
 	c, err := r.catalog(ctx)
 	if err != nil {
@@ -19,7 +20,7 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	}
 	// The object store's clock must agree, so that one wrong clock deletes nothing.
 	nowMs = min(nowMs, c.snapshots[len(c.snapshots)-1].Modified.UnixMilli())
-	kept, manifests, segments := c.expire(nowMs - retention.Milliseconds())
+	kept, manifests, segments := c.planExpiry(nowMs - retention.Milliseconds())
 	// Manifests go first, so that an interruption leaves no snapshot without its parts.
 	if err := r.deleteAll(ctx, manifests); err != nil {
 		return err
@@ -30,9 +31,9 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	return r.pruneChunks(ctx, kept, time.UnixMilli(nowMs).Add(-orphanGrace))
 }
 
-// expire returns the snapshots that stay, and the names of the manifests (with the links) and segments that no time after the cutoff needs.
+// planExpiry returns the snapshots that stay, and the names of the manifests (with the links) and segments that no time after the cutoff needs.
 // Generations can overlap, so each one that reaches the cutoff keeps its own base: the snapshot onto which its log is replayed.
-func (c *catalog) expire(cutoffMs int64) (kept []snapshotEntry, manifests, segments []string) {
+func (c *catalog) planExpiry(cutoffMs int64) (kept []snapshotEntry, manifests, segments []string) {
 	isOld := func(o Object, timeMs int64) bool { return max(timeMs, o.Modified.UnixMilli()) <= cutoffMs }
 	needsBase := map[uint64]bool{}
 	for id, s := range c.segments {
@@ -101,5 +102,5 @@ func (r *Repository) deleteAll(ctx context.Context, names []string) error {
 	remove := func(ctx context.Context, name string) (struct{}, error) {
 		return struct{}{}, r.Bucket.Delete(ctx, name)
 	}
-	return inOrder(ctx, slices.Values(names), remove, func(string, struct{}) error { return nil })
+	return parallelInOrder(ctx, slices.Values(names), remove, func(string, struct{}) error { return nil })
 }

@@ -50,9 +50,9 @@ type Shipper struct {
 	spare        []byte       // memory for the next segment
 	scratch      []byte       // memory for its compression
 
-	mu       sync.Mutex
-	queue    []sealedSegment
-	uploaded []byte // memory of an uploaded segment, for the encryption of the next
+	mu           sync.Mutex
+	queue        []sealedSegment
+	uploadBuffer []byte // memory of an uploaded segment, for the encryption of the next
 }
 
 type sealedSegment struct {
@@ -68,7 +68,7 @@ func (s sealedSegment) size() int64 { return int64(len(s.data) + len(s.name) + 6
 // NewShipper returns a shipper that records nothing until Resume or Run is called.
 func NewShipper(cfg Config) *Shipper {
 	s := &Shipper{cfg: cfg, snapshotLock: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), queued: make(chan struct{}, 1)}
-	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, limit: cfg.BufferBytes, due: make(chan struct{}, 1), bypassed: cfg.Repository == nil}
+	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, maxBuffered: cfg.BufferBytes, cutDue: make(chan struct{}, 1), bypassed: cfg.Repository == nil}
 	s.recorder.buffers.New = func() any { return new([]byte) }
 	nowMs := cfg.Env.Clock.WallMs()
 	s.coveredMs.Store(min(cmp.Or(cfg.GapStartMs, nowMs), nowMs))
@@ -101,7 +101,7 @@ func (s *Shipper) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { s.uploadLoop(ctx) })
 	loops.Go(func() { s.snapshotLoop(ctx) })
-	for s.await(ctx, s.recorder.due, s.cfg.LogInterval) {
+	for s.await(ctx, s.recorder.cutDue, s.cfg.LogInterval) {
 		s.seal()
 		signal(s.queued)
 	}
@@ -117,7 +117,7 @@ func (s *Shipper) flush(ctx context.Context) error {
 	return s.drain(ctx)
 }
 
-// await waits for a signal or a timeout, and reports whether the context still lasts.
+// await waits for a signal or a timeout. It returns false if the context has ended.
 func (s *Shipper) await(ctx context.Context, wake <-chan struct{}, timeout time.Duration) bool {
 	timer := s.cfg.Env.Clock.Timer(timeout)
 	defer timer.Stop()
@@ -142,16 +142,16 @@ func (s *Shipper) seal() {
 	r := s.cfg.Repository
 	name := r.prefix(logFolder) + fmt.Sprintf(segmentPattern, open.generation.id, open.number, open.untilMs)
 	s.mu.Lock()
-	out := s.uploaded
-	s.uploaded = nil
+	out := s.uploadBuffer
+	s.uploadBuffer = nil
 	s.mu.Unlock()
 	data, err := r.encode(name, open.data, s.scratch, out)
 	if err != nil {
-		s.recorder.abandon()
+		s.recorder.abandonGeneration()
 	} else if open.untilMs > 0 { // otherwise none of it is durable
 		s.enqueue(sealedSegment{open.generation, name, data, open.untilMs})
 	}
-	if cause := errors.Join(open.end, err); cause != nil {
+	if cause := errors.Join(open.endReason, err); cause != nil {
 		s.cfg.Log.Warn("the backup has a gap from now until its next snapshot, which begins as soon as possible", "cause", cause)
 	}
 }
@@ -177,17 +177,17 @@ func (s *Shipper) drain(ctx context.Context) error {
 		}
 		s.queue[0], s.queue = sealedSegment{}, s.queue[1:]
 		if len(s.queue) == 0 && cap(next.data) <= 2*segmentBytes { // a backlog must not hold more memory than it counts
-			s.uploaded = next.data
+			s.uploadBuffer = next.data
 		}
 		s.failing.Store(false)
 		s.recorder.buffered.Add(-next.size())
 		next.generation.shippedMs.Store(next.untilMs)
-		s.noteCoverage(next.generation)
+		s.updateCoverage(next.generation)
 	}
 	return nil
 }
 
-func (s *Shipper) noteCoverage(g *generation) {
+func (s *Shipper) updateCoverage(g *generation) {
 	if snapshotMs := g.snapshotMs.Load(); snapshotMs > 0 {
 		s.coveredMs.Store(max(snapshotMs, g.shippedMs.Load()))
 	}
@@ -197,7 +197,7 @@ func (s *Shipper) uploadLoop(ctx context.Context) {
 	retry := backoff.Policy{Min: time.Second, Max: 15 * time.Second}
 	for failures := 0; ctx.Err() == nil; {
 		if err := s.drain(ctx); err == nil {
-			if failures = 0; s.recorder.begin() {
+			if failures = 0; s.recorder.beginGeneration() {
 				signal(s.snapshotDue)
 			}
 			s.await(ctx, s.queued, s.cfg.LogInterval)
@@ -261,7 +261,7 @@ func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) 
 	if err != nil {
 		return err
 	}
-	signal(s.recorder.due) // so that the log reaches the snapshot
+	signal(s.recorder.cutDue) // so that the log reaches the snapshot
 	var scanned, uploaded int64
 	logged := s.cfg.Env.Clock.Monotonic()
 	w := snapshotWriter{repository: to, rereadAll: rereadAll, check: s.cfg.CheckSnapshot, progress: func(moreScanned, moreUploaded int64) {
@@ -276,7 +276,7 @@ func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) 
 	}
 	if to == s.cfg.Repository {
 		p.generation.snapshotMs.Store(p.timeMs)
-		s.noteCoverage(p.generation)
+		s.updateCoverage(p.generation)
 		s.cfg.SaveGapStart(0)
 	}
 	s.cfg.Log.Info("a snapshot for the backup is complete", "readBytes", scanned, "uploadedBytes", uploaded)

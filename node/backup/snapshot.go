@@ -95,8 +95,8 @@ func (r *Repository) chunkSizes(ctx context.Context) (map[string]int64, error) {
 	return sizes, err
 }
 
-// survey finds out what the bucket has already.
-func (w *snapshotWriter) survey(ctx context.Context) error {
+// loadExisting reads the previous snapshot's manifest and lists the chunks that the bucket already has.
+func (w *snapshotWriter) loadExisting(ctx context.Context) error {
 	earlier, err := w.repository.snapshots(ctx)
 	if err != nil {
 		return err
@@ -116,8 +116,8 @@ func (w *snapshotWriter) survey(ctx context.Context) error {
 	return err
 }
 
-// store uploads a chunk unless the bucket has an intact copy.
-func (w *snapshotWriter) store(ctx context.Context, c *chunkUpload) (uploaded int64, err error) {
+// storeChunk uploads a chunk unless the bucket has an intact copy.
+func (w *snapshotWriter) storeChunk(ctx context.Context, c *chunkUpload) (uploaded int64, err error) {
 	c.Name = w.repository.chunkName(c.content)
 	if c.Size = w.stored[c.Name]; c.Size > 0 {
 		due := w.rereadAll || xxhash.Sum64String(c.Name)%rereadPeriod == uint64(w.serial)%rereadPeriod
@@ -133,7 +133,7 @@ func (w *snapshotWriter) store(ctx context.Context, c *chunkUpload) (uploaded in
 }
 
 func (w *snapshotWriter) write(ctx context.Context, p *position, info StoreInfo) error {
-	if err := w.survey(ctx); err != nil {
+	if err := w.loadExisting(ctx); err != nil {
 		return err
 	}
 	var scanErr error
@@ -147,7 +147,7 @@ func (w *snapshotWriter) write(ctx context.Context, p *position, info StoreInfo)
 		}
 	}
 	m := manifest{Store: info, Offset: p.offset}
-	err := inOrder(ctx, chunks, w.store, func(c *chunkUpload, uploaded int64) error {
+	err := parallelInOrder(ctx, chunks, w.storeChunk, func(c *chunkUpload, uploaded int64) error {
 		m.Chunks = append(m.Chunks, c.chunk)
 		w.progress(int64(len(c.content)), uploaded)
 		return nil

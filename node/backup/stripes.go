@@ -28,8 +28,8 @@ func stripesOfRange(lower, upper []byte) (mask uint64) {
 	return math.MaxUint64
 }
 
-// each visits the locks of a mask in ascending order.
-func (l *stripeLocks) each(mask uint64, visit func(*sync.Mutex)) {
+// forEach visits the locks of a mask in ascending order.
+func (l *stripeLocks) forEach(mask uint64, visit func(*sync.Mutex)) {
 	for ; mask != 0; mask &= mask - 1 {
 		visit(&l[bits.TrailingZeros64(mask)])
 	}

@@ -50,7 +50,7 @@ func (r *Repository) Verify(ctx context.Context, progress func(done, total int64
 		}
 	}
 	total := totalSize(objects)
-	err = inOrder(ctx, slices.Values(objects), r.damageOf, func(o Object, damage string) error {
+	err = parallelInOrder(ctx, slices.Values(objects), r.damageOf, func(o Object, damage string) error {
 		if damage != "" {
 			report.Damage = append(report.Damage, damage)
 		}

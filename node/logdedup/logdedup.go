@@ -22,8 +22,8 @@ const (
 	minInterval = 10 * time.Second
 	maxInterval = time.Hour
 	growth      = 6
-	// maxEpisodes bounds how many different records are remembered.
-	maxEpisodes = 1000
+	// maxRecurrences bounds how many different records are remembered.
+	maxRecurrences = 1000
 )
 
 // Handler passes records to another handler, and drops repetitions.
@@ -35,7 +35,7 @@ type Handler struct {
 
 // New returns a Handler that wraps next.
 func New(next slog.Handler) *Handler {
-	return &Handler{next: next, history: &history{episodes: map[string]*episode{}}}
+	return &Handler{next: next, history: &history{recurrences: map[string]*recurrence{}}}
 }
 
 // Enabled implements slog.Handler.
@@ -92,12 +92,12 @@ func attrKey(a slog.Attr) string {
 
 // history holds the records that were written recently.
 type history struct {
-	mu       sync.Mutex
-	episodes map[string]*episode
+	mu          sync.Mutex
+	recurrences map[string]*recurrence
 }
 
-// episode is the state of a recurring record.
-type episode struct {
+// recurrence is the state of a recurring record.
+type recurrence struct {
 	last    time.Time     // its latest occurrence
 	next    time.Time     // when it may be written again
 	pause   time.Duration // between the last two times that it was written, or the first interval
@@ -108,16 +108,16 @@ type episode struct {
 func (s *history) admit(key string, now time.Time) (write bool, dropped int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.episodes[key]
+	e := s.recurrences[key]
 	if e == nil {
 		s.evict(now)
-		e = &episode{}
-		s.episodes[key] = e
+		e = &recurrence{}
+		s.recurrences[key] = e
 	}
 	elapsed := now.Sub(e.last)
 	e.last = now
 	switch {
-	case elapsed > max(e.pause, minInterval): // the previous episode had ended
+	case elapsed > max(e.pause, minInterval): // the record had stopped recurring
 		e.pause = minInterval
 	case now.Before(e.next):
 		e.dropped++
@@ -130,17 +130,17 @@ func (s *history) admit(key string, now time.Time) (write bool, dropped int) {
 	return true, dropped
 }
 
-// evict makes room for one more episode. It removes those that have ended, or all if none has.
+// evict makes room for one more recurrence. It removes those that have ended, or all if none has.
 func (s *history) evict(now time.Time) {
-	if len(s.episodes) < maxEpisodes {
+	if len(s.recurrences) < maxRecurrences {
 		return
 	}
-	for key, e := range s.episodes {
+	for key, e := range s.recurrences {
 		if now.Sub(e.last) > e.pause {
-			delete(s.episodes, key)
+			delete(s.recurrences, key)
 		}
 	}
-	if len(s.episodes) >= maxEpisodes {
-		clear(s.episodes)
+	if len(s.recurrences) >= maxRecurrences {
+		clear(s.recurrences)
 	}
 }

@@ -53,10 +53,10 @@ func TestRepeats(t *testing.T) {
 	if lines() != 2 || strings.Count(out.String(), "repeated=1\n") != 1 {
 		t.Errorf("a failure that is back after it had ended:\n%s", &out)
 	}
-	for i := range 3 * maxEpisodes {
+	for i := range 3 * maxRecurrences {
 		log(slog.LevelError, "other", slog.Int("n", i))
 	}
-	if n := len(h.(*Handler).history.episodes); n > maxEpisodes {
-		t.Errorf("%d records are remembered, at most %d should be", n, maxEpisodes)
+	if n := len(h.(*Handler).history.recurrences); n > maxRecurrences {
+		t.Errorf("%d records are remembered, at most %d should be", n, maxRecurrences)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// clients brings requests and MQTT connections to the machine that can answer them.
-type clients struct {
+// clientRouter brings requests and MQTT connections to the machine that can answer them.
+type clientRouter struct {
 	cfg       *Config
 	state     *state
 	peers     *peers
@@ -21,8 +21,8 @@ type clients struct {
 	forwarded *gateway.Front // for the requests that other machines pass on
 }
 
-func newClients(cfg *Config, s *state, ps *peers) *clients {
-	c := &clients{cfg: cfg, state: s, peers: ps}
+func newClientRouter(cfg *Config, s *state, ps *peers) *clientRouter {
+	c := &clientRouter{cfg: cfg, state: s, peers: ps}
 	c.direct = gateway.NewFront(cfg.Front, http.HandlerFunc(c.serveDirect), c.serveMQTT)
 	c.forwarded = gateway.NewInnerFront(MaxMachines*cfg.Front.Connections, http.HandlerFunc(c.serveForwarded), cfg.Log)
 	return c
@@ -44,11 +44,11 @@ func (v *view) gatewayFor(hr *http.Request) (*gateway.Server, fence) {
 	return v.localGateway(), v.owner
 }
 
-// notReady returns why a load balancer should avoid this machine, or nothing.
-func (c *clients) notReady() string {
+// notReadyReason returns why a load balancer should avoid this machine, or "".
+func (c *clientRouter) notReadyReason() string {
 	v := c.state.load()
 	if v.stopping || v.removed || v.drained && v.location == nil || v.replica == nil {
-		return "this machine is not ready: " + v.unfit()
+		return "this machine is not ready: " + v.unfitReason()
 	}
 	if v.location != nil {
 		return ""
@@ -65,9 +65,9 @@ func (c *clients) notReady() string {
 
 const noOwner = "no machine serves the location: it is starting, or a majority of its machines is down or cut off from this one"
 
-func (c *clients) serveDirect(w http.ResponseWriter, hr *http.Request) {
+func (c *clientRouter) serveDirect(w http.ResponseWriter, hr *http.Request) {
 	if live, isProbe := gateway.HealthProbe(hr); isProbe {
-		if reason := c.notReady(); reason != "" {
+		if reason := c.notReadyReason(); reason != "" {
 			writeHealth(w, live, reason)
 			return
 		}
@@ -75,7 +75,7 @@ func (c *clients) serveDirect(w http.ResponseWriter, hr *http.Request) {
 	c.route(w, hr, 0)
 }
 
-func (c *clients) serveForwarded(w http.ResponseWriter, hr *http.Request) {
+func (c *clientRouter) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 	hops, _ := strconv.Atoi(hr.Header.Get(hopsHeader))
 	hr.RemoteAddr = hr.Header.Get(clientHeader)
 	if hr.Header.Get(viaOwnerHeader) == "true" {
@@ -90,9 +90,9 @@ func (c *clients) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 	c.route(w, hr, hops)
 }
 
-func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
+func (c *clientRouter) route(w http.ResponseWriter, hr *http.Request, hops int) {
 	ctx, reason := hr.Context(), noOwner
-	reached := c.state.hold(ctx, func(v *view) bool {
+	reached := c.state.retryUntilRouted(ctx, func(v *view) bool {
 		local, fence := v.gatewayFor(hr)
 		if local == nil {
 			return c.forward(w, hr, c.peers.owner(v), hops, false)
@@ -109,9 +109,9 @@ func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
 			if hr = reply.forward.WithContext(ctx); reply.machine != routing.Owner {
 				reason = "machine " + reply.machine + ", which runs the fabric, does not answer"
 			}
-			return c.forward(w, hr, c.peers.target(c.state.load(), reply.machine), hops, v.location != nil)
+			return c.forward(w, hr, c.peers.nextHop(c.state.load(), reply.machine), hops, v.location != nil)
 		}
-		if gateway.OnlyReads(hr) {
+		if gateway.IsReadOnly(hr) {
 			return false
 		}
 		writeInDoubt(w)
@@ -123,26 +123,26 @@ func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
 }
 
 // serveMQTT returns when the connection has ended. A client that finds no owner is disconnected, and connects again.
-func (c *clients) serveMQTT(conn net.Conn) {
+func (c *clientRouter) serveMQTT(conn net.Conn) {
 	ctx := c.peers.ctx
-	c.state.hold(ctx, func(v *view) bool {
+	c.state.retryUntilRouted(ctx, func(v *view) bool {
 		if local := v.localGateway(); local != nil {
 			return local.TryMQTT(conn)
 		}
-		return c.peers.owner(v).pass(ctx, mqttStream, conn)
+		return c.peers.owner(v).proxyConn(ctx, mqttStream, conn)
 	})
 }
 
-func (c *clients) serveForwardedMQTT(ctx context.Context, conn net.Conn) {
+func (c *clientRouter) serveForwardedMQTT(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
-	c.state.hold(ctx, func(v *view) bool {
+	c.state.retryUntilRouted(ctx, func(v *view) bool {
 		local := v.localGateway()
 		return local != nil && local.TryMQTT(conn) || c.peers.owner(v) != nil
 	})
 }
 
 // serveDelegatedMQTT takes a connection that the owner has passed on, because its fabric runs here.
-func (c *clients) serveDelegatedMQTT(_ context.Context, conn net.Conn) {
+func (c *clientRouter) serveDelegatedMQTT(_ context.Context, conn net.Conn) {
 	defer conn.Close()
 	if follower := c.state.load().follower; follower != nil {
 		follower.Gateway().TryMQTT(conn)

@@ -22,7 +22,7 @@ func newConnQueue(address net.Addr) *connQueue {
 	return &connQueue{address: address, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// offer returns false if the queue is nil or closed. The connection then stays the caller's.
+// offer hands conn to Accept. It returns false if the queue is nil or closed, or ctx ends; the caller then still owns the connection.
 func (q *connQueue) offer(ctx context.Context, conn net.Conn) bool {
 	if q == nil {
 		return false

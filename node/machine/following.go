@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// FollowerConfig is what the services of a follower run on.
+// FollowerConfig holds the resources for the services of a follower.
 type FollowerConfig struct {
 	Machine *Machine
 	Store   *pebble.DB
@@ -35,19 +35,19 @@ type Follower interface {
 // silenceTimeout is how long a follower and its owner may hear nothing of each other before the owner takes its fabrics back.
 func (c *Config) silenceTimeout() time.Duration { return 3 * c.Timeout }
 
-// follow runs the services of a follower whenever another machine owns the location. Without them the machine passes all clients on.
+// follow runs the services of a follower whenever another machine owns the location. Without them the machine proxies all clients to the owner.
 func (l *lifecycle) follow(ctx context.Context, s *stores) {
 	for failures := 0; ctx.Err() == nil; failures++ {
 		v := l.state.load()
-		if owner := l.peers.owner(v); owner != nil && !v.owning && v.unfit() == "" && l.machine.clients.notReady() == "" {
+		if owner := l.peers.owner(v); owner != nil && !v.owning && v.unfitReason() == "" && l.machine.clients.notReadyReason() == "" {
 			if err := l.followOwner(ctx, owner, FollowerConfig{Machine: l.machine, Store: s.data, Replica: v.replica}); err != nil {
 				l.cfg.Log.Debug("this machine passes all requests on to the owner", "reason", err)
-				l.state.pause(ctx, l.state.load(), backoff.Policy{Min: recheckInterval, Max: 5 * time.Second}.Delay(failures))
+				l.state.awaitChange(ctx, l.state.load(), backoff.Policy{Min: recheckInterval, Max: 5 * time.Second}.Delay(failures))
 				continue
 			}
 		}
 		failures = 0
-		l.state.pause(ctx, v, pollInterval)
+		l.state.awaitChange(ctx, v, pollInterval)
 	}
 }
 
@@ -77,7 +77,7 @@ func (l *lifecycle) awaitEnd(ctx context.Context, owner *peer, follower Follower
 			conn.Close() // the old owner may hang
 			return
 		}
-		if v.unfit() != "" {
+		if v.unfitReason() != "" {
 			follower.Resign(ctx)
 			return
 		}

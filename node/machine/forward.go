@@ -11,14 +11,14 @@ import (
 	gateway "github.com/selvedge-db/selvedge/gateway/http"
 )
 
-// These headers count only on a stream from another machine.
+// These headers are trusted only on a stream from another machine.
 const (
 	clientHeader   = "Selvedge-Machine-Client"
 	hopsHeader     = "Selvedge-Machine-Hops"
 	viaOwnerHeader = "Selvedge-Machine-Via-Owner"
 )
 
-// maxHops ends a circle of machines that disagree on where a request belongs. A handover or a move adds hops.
+// maxHops breaks a forwarding loop between machines that disagree on where a request belongs. A handover or a move adds hops.
 const maxHops = 10
 
 // ForwardHTTP implements routing.Peers. The request of a client is forwarded only after the gateway has returned, so that
@@ -29,25 +29,25 @@ func (m *Machine) ForwardHTTP(w http.ResponseWriter, hr *http.Request, machine s
 		return true
 	}
 	v := m.state.load()
-	if m.clients.forward(w, hr, m.peers.target(v, machine), 0, v.owning) {
+	if m.clients.forward(w, hr, m.peers.nextHop(v, machine), 0, v.owning) {
 		return true
 	}
-	m.state.pause(hr.Context(), v, recheckInterval)
+	m.state.awaitChange(hr.Context(), v, recheckInterval)
 	return false
 }
 
 // ForwardMQTT implements routing.Peers.
 func (m *Machine) ForwardMQTT(ctx context.Context, conn net.Conn, machine string) bool {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if m.peers.named(machine).pass(ctx, delegateMQTTStream, conn) {
+	if m.peers.byName(machine).proxyConn(ctx, delegateMQTTStream, conn) {
 		return true
 	}
-	m.state.pause(ctx, m.state.load(), recheckInterval)
+	m.state.awaitChange(ctx, m.state.load(), recheckInterval)
 	return false
 }
 
 // forward lets another machine answer a request. It returns false if the request can be routed again.
-func (c *clients) forward(w http.ResponseWriter, hr *http.Request, to *peer, hops int, fromOwner bool) bool {
+func (c *clientRouter) forward(w http.ResponseWriter, hr *http.Request, to *peer, hops int, fromOwner bool) bool {
 	if to == nil || hops >= maxHops {
 		return false
 	}

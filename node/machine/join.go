@@ -15,7 +15,7 @@ import (
 // foundingDelay is the minimum wait before a machine founds a group. If it has only lost its disk, its old group polls it in that time.
 const foundingDelay = 4 * pollInterval
 
-// enrol gives a machine without an identity one, by founding or joining a group.
+// enrol creates the identity of a new machine, by founding or joining a Raft group.
 func (l *lifecycle) enrol(s *stores) error {
 	position, err := replicated.PositionOf(s.data)
 	if err != nil {
@@ -113,7 +113,7 @@ func (l *lifecycle) copyIfBehind(s *stores) error {
 		} else if hasData && position.Group != s.identity.Group {
 			return fmt.Errorf("%w: the store in %s does not belong to the log in its folder %q: start with an empty data folder", ErrConfiguration, l.cfg.Data, LogFolder)
 		}
-		if s.log.Continues(position) {
+		if s.log.CanReplayFrom(position) {
 			return nil
 		}
 		l.state.update(func(v *view) { v.copying, v.activity = true, "it is waiting for a copy of the data" })
@@ -131,7 +131,7 @@ func (l *lifecycle) copyIfBehind(s *stores) error {
 func (l *lifecycle) copyFromAny(s *stores) error {
 	err := errors.New("no other machine with the data answers")
 	for _, p := range l.peers.all() {
-		if p.poll(s.ctx).follows() {
+		if p.poll(s.ctx).isReplicating() {
 			if err = l.copyFrom(p, s); err == nil {
 				break
 			}

@@ -88,9 +88,9 @@ func (l *lifecycle) replaceDamaged(ctx context.Context, damage error) error {
 
 // findHealthyCopy returns nil if another machine can replace the damaged store. Replacing the log needs a leader, because this
 // machine then joins as a new member. Any member can replace the data.
-func (l *lifecycle) findHealthyCopy(ctx context.Context, addresses []string, ofLog bool) error {
+func (l *lifecycle) findHealthyCopy(ctx context.Context, addresses []string, logDamaged bool) error {
 	for _, p := range l.peers.all() {
-		if !ofLog && p.poll(ctx).follows() {
+		if !logDamaged && p.poll(ctx).isReplicating() {
 			return nil
 		}
 	}
@@ -165,8 +165,8 @@ func (l *lifecycle) runReplica(s *stores) error {
 	})
 	for v := l.state.load(); replica.Err() == nil; v = l.state.load() {
 		if !replica.IsLeader() || v.stopping {
-			l.state.pause(ctx, v, pollInterval)
-		} else if err := l.own(ctx, replica); err != nil {
+			l.state.awaitChange(ctx, v, pollInterval)
+		} else if err := l.runAsOwner(ctx, replica); err != nil {
 			return fatalError{err}
 		}
 	}

@@ -42,14 +42,14 @@ type hello struct {
 	Kind streamKind `json:"kind"`
 	To   string     `json:"to,omitempty"` // the expected member's ID; empty accepts any machine
 	From string     `json:"from"`         // the address of the caller
-	// Client and Certificates describe the connection that the stream passes on.
+	// Client and Certificates describe the client connection that the stream proxies.
 	Client       string   `json:"client,omitempty"`
 	Certificates [][]byte `json:"certificates,omitempty"`
 }
 
 type certifiedConn interface{ PeerCertificates() []*x509.Certificate }
 
-// helloFor begins a stream that passes a connection on.
+// helloFor returns the hello of a stream that proxies a client connection.
 func helloFor(kind streamKind, client net.Conn) hello {
 	h := hello{Kind: kind, Client: client.RemoteAddr().String()}
 	if c, ok := client.(certifiedConn); ok {
@@ -60,25 +60,25 @@ func helloFor(kind streamKind, client net.Conn) hello {
 	return h
 }
 
-// passedConn is a stream that looks like the connection that it passes on.
-type passedConn struct {
+// proxiedConn is a stream that reports the address and certificates of the client connection that it proxies.
+type proxiedConn struct {
 	net.Conn
 	client net.Addr
 	chain  []*x509.Certificate
 }
 
 // RemoteAddr implements net.Conn.
-func (c passedConn) RemoteAddr() net.Addr { return c.client }
+func (c proxiedConn) RemoteAddr() net.Addr { return c.client }
 
 // PeerCertificates returns the chain that the client has presented to the other machine.
-func (c passedConn) PeerCertificates() []*x509.Certificate { return c.chain }
+func (c proxiedConn) PeerCertificates() []*x509.Certificate { return c.chain }
 
 func (h *hello) wrap(conn net.Conn) (net.Conn, error) {
 	if h.Client == "" {
 		return conn, nil
 	}
 	client, err := netip.ParseAddrPort(h.Client)
-	passed := passedConn{Conn: conn, client: net.TCPAddrFromAddrPort(client), chain: make([]*x509.Certificate, len(h.Certificates))}
+	passed := proxiedConn{Conn: conn, client: net.TCPAddrFromAddrPort(client), chain: make([]*x509.Certificate, len(h.Certificates))}
 	for i := 0; err == nil && i < len(passed.chain); i++ {
 		passed.chain[i], err = x509.ParseCertificate(h.Certificates[i])
 	}
@@ -138,7 +138,7 @@ func (l *link) accept(ctx context.Context, raw net.Conn) {
 	greeting, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	inTime := context.AfterFunc(greeting, func() { _ = raw.Close() })
-	conn, queue, err := l.greet(greeting, raw)
+	conn, queue, err := l.handshake(greeting, raw)
 	if err != nil {
 		l.cfg.Log.Debug("a connection to the port for machines was refused", "from", raw.RemoteAddr().String(), "error", err)
 	}
@@ -147,7 +147,7 @@ func (l *link) accept(ctx context.Context, raw net.Conn) {
 	}
 }
 
-func (l *link) greet(ctx context.Context, raw net.Conn) (net.Conn, *connQueue, error) {
+func (l *link) handshake(ctx context.Context, raw net.Conn) (net.Conn, *connQueue, error) {
 	secured, err := l.cfg.Identity.SecureSibling(ctx, raw, false)
 	if err != nil {
 		return nil, nil, err

@@ -77,9 +77,9 @@ type Listeners struct {
 	Clients        []net.Listener
 }
 
-// Host is what a machine needs of the code that knows locations.
+// Host opens the stores and starts the services that a machine runs. Package node implements it.
 type Host interface {
-	// OpenStore and OpenLog open the location's store and that of the shared log. They report failures and damage later on to failed.
+	// OpenStore and OpenLog open the location's store and that of the shared log. They call failed on any later failure or damage.
 	OpenStore(failed func(error)) (*pebble.DB, error)
 	OpenLog(folder string, failed func(error)) (*pebble.DB, error)
 	// IsStoreFile reports whether a file of the data folder belongs to the store, or needs its keys.
@@ -130,7 +130,7 @@ type Machine struct {
 	link    *link
 	peers   *peers
 	members *Membership
-	clients *clients
+	clients *clientRouter
 	control *http.Server
 
 	stop    context.CancelFunc
@@ -147,18 +147,18 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 	m.link = newLink(m.cfg, m.state)
 	m.peers = newPeers(running, m.cfg, m.state, m.link)
 	m.members = &Membership{cfg: m.cfg, state: m.state, peers: m.peers}
-	m.clients = newClients(m.cfg, m.state, m.peers)
+	m.clients = newClientRouter(m.cfg, m.state, m.peers)
 	m.serve(running)
 	life := &lifecycle{machine: m, cfg: m.cfg, state: m.state, peers: m.peers}
 	m.work.Go(func() { m.fail(life.run(running)) })
-	for m.clients.notReady() != "" {
+	for m.clients.notReadyReason() != "" {
 		select {
 		case err := <-m.failed:
 			return nil, errors.Join(err, m.Close(ctx))
 		case <-ctx.Done():
 			return nil, errors.Join(ctx.Err(), m.Close(ctx))
 		default:
-			m.state.pause(ctx, m.state.load(), recheckInterval)
+			m.state.awaitChange(ctx, m.state.load(), recheckInterval)
 		}
 	}
 	m.state.update(func(v *view) { v.started = true })
@@ -209,7 +209,7 @@ func (m *Machine) Close(ctx context.Context) error {
 	m.closing.Do(func() {
 		m.state.update(func(v *view) { v.stopping = true })
 		for v := m.state.load(); v.runsServices() && ctx.Err() == nil; v = m.state.load() {
-			m.state.pause(ctx, v, recheckInterval)
+			m.state.awaitChange(ctx, v, recheckInterval)
 		}
 		drain, cancel := context.WithTimeout(ctx, m.cfg.handoverTimeout())
 		defer cancel()

@@ -99,7 +99,7 @@ func stateOf(m replicated.Member, r *report) string {
 	switch {
 	case r != nil && !r.Hanging && (r.Copying || !m.Voter):
 		return StateJoining
-	case !r.follows():
+	case !r.isReplicating():
 		return StateDown
 	case r.Leader:
 		return StateOwner
@@ -118,8 +118,8 @@ func (ms *Membership) Refresh(ctx context.Context) {
 	polls.Wait()
 }
 
-// change runs a change of members at the leader.
-func (ms *Membership) change(do func(*replicated.Replica) error) error {
+// changeAsLeader runs a change of members at the leader.
+func (ms *Membership) changeAsLeader(do func(*replicated.Replica) error) error {
 	ms.changing.Lock()
 	defer ms.changing.Unlock()
 	replica := ms.state.load().replica
@@ -133,7 +133,7 @@ func (ms *Membership) change(do func(*replicated.Replica) error) error {
 
 // admit adds a machine without a vote, in place of a dead member of the same name. For a member it updates the address.
 func (ms *Membership) admit(ctx context.Context, request joinRequest) error {
-	return ms.change(func(replica *replicated.Replica) error {
+	return ms.changeAsLeader(func(replica *replicated.Replica) error {
 		members, name := replica.Members(), nameOf(request.Member.ID)
 		earlier, known := memberByName(members, name)
 		switch {
@@ -158,19 +158,19 @@ func (ms *Membership) admit(ctx context.Context, request joinRequest) error {
 	})
 }
 
-// maxLag is how many entries a machine may lack and still count as up to date. A busy location commits that many between two polls.
-const maxLag = 1024
+// maxLagEntries is how many entries a machine may lack and still count as up to date. A busy location commits that many between two polls.
+const maxLagEntries = 1024
 
 func upToDate(r *report, leaderIndex uint64) bool {
-	return r.follows() && r.Index > 0 && r.Index+maxLag >= leaderIndex
+	return r.isReplicating() && r.Index > 0 && r.Index+maxLagEntries >= leaderIndex
 }
 
-// promote gives a vote to the members that have caught up.
-func (ms *Membership) promote(ctx context.Context, replica *replicated.Replica) error {
+// promoteLearners gives a vote to the members that have caught up.
+func (ms *Membership) promoteLearners(ctx context.Context, replica *replicated.Replica) error {
 	if !replica.IsLeader() {
 		return nil
 	}
-	return ms.change(func(replica *replicated.Replica) (err error) {
+	return ms.changeAsLeader(func(replica *replicated.Replica) (err error) {
 		for _, m := range replica.Members() {
 			if !m.Voter && ms.freshReport(ctx, replica, m) != nil {
 				m.Voter = true
@@ -192,8 +192,8 @@ func (ms *Membership) freshReport(ctx context.Context, replica *replicated.Repli
 	return nil
 }
 
-// successor returns the first other member to answer that it can own the location, or nil.
-func (ms *Membership) successor(ctx context.Context, replica *replicated.Replica) *peer {
+// findSuccessor returns the first other member to answer that it can own the location, or nil.
+func (ms *Membership) findSuccessor(ctx context.Context, replica *replicated.Replica) *peer {
 	members := replica.Members()
 	answers := make(chan *peer, len(members))
 	for _, m := range members {
@@ -250,7 +250,7 @@ func (ms *Membership) Remove(ctx context.Context, name string) error {
 			return refuse("machine %s owns the location: drain it first", name)
 		}
 		voters := len(others)
-		if up := len(slices.DeleteFunc(others, func(r *report) bool { return !r.follows() })); 2*up <= voters {
+		if up := len(slices.DeleteFunc(others, func(r *report) bool { return !r.isReplicating() })); 2*up <= voters {
 			return refuse("without %s only %d of %d machines would be up, which is no majority: start or remove those that are down first", name, up, voters)
 		}
 		return replica.Remove(ctx, m)
@@ -259,7 +259,7 @@ func (ms *Membership) Remove(ctx context.Context, name string) error {
 
 // changeMember finds a member, and polls the other voters. The report of one that does not answer is nil.
 func (ms *Membership) changeMember(ctx context.Context, name string, do func(r *replicated.Replica, m replicated.Member, others []*report) error) error {
-	return ms.change(func(replica *replicated.Replica) error {
+	return ms.changeAsLeader(func(replica *replicated.Replica) error {
 		members := replica.Members()
 		m, found := memberByName(members, name)
 		if !found {

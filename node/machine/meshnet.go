@@ -15,7 +15,9 @@ type meshRouter struct {
 
 // route takes a connection of this machine's port.
 func (r meshRouter) route(ctx context.Context, conn net.Conn) {
-	if !r.state.hold(ctx, func(v *view) bool { return v.mesh.offer(ctx, conn) || r.peers.owner(v).pass(ctx, meshStream, conn) }) {
+	if !r.state.retryUntilRouted(ctx, func(v *view) bool {
+		return v.mesh.offer(ctx, conn) || r.peers.owner(v).proxyConn(ctx, meshStream, conn)
+	}) {
 		_ = conn.Close()
 	}
 }
@@ -24,7 +26,7 @@ func (r meshRouter) route(ctx context.Context, conn net.Conn) {
 // connection, and the other location reconnects.
 func (r meshRouter) deliver(ctx context.Context, conn net.Conn) {
 	taken := false
-	r.state.hold(ctx, func(v *view) bool {
+	r.state.retryUntilRouted(ctx, func(v *view) bool {
 		taken = v.mesh.offer(ctx, conn)
 		return taken || r.peers.owner(v) != nil
 	})

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// own runs the location until this machine is deposed or hands it over. It returns only errors that end the machine.
-func (l *lifecycle) own(ctx context.Context, replica *replicated.Replica) error {
+// runAsOwner runs the location until this machine is deposed or hands it over. It returns only errors that end the machine.
+func (l *lifecycle) runAsOwner(ctx context.Context, replica *replicated.Replica) error {
 	l.state.update(func(v *view) { v.owning = true })
 	defer l.state.update(func(v *view) { v.owning = false })
 	if l.handOver(ctx, replica) {
@@ -19,15 +19,15 @@ func (l *lifecycle) own(ctx context.Context, replica *replicated.Replica) error 
 	}
 	if v := l.state.load(); v.badClock { // its commit timestamps would be wrong for good, and documents would expire early
 		l.cfg.Log.Error("this machine cannot own the location: set its clock, and restart it")
-		l.state.pause(ctx, v, pollInterval)
+		l.state.awaitChange(ctx, v, pollInterval)
 		return nil
 	}
 	owner, err := replica.Claim()
 	if err == nil {
 		err = l.runLocation(owner, replica)
 	}
-	if final := l.finalOf(err); final != nil {
-		l.endOthers(ctx, final)
+	if final := l.matchFinalError(err); final != nil {
+		l.stopOtherMachines(ctx, final)
 		return err
 	}
 	if err != nil && !errors.Is(err, replicated.ErrDeposed) && !l.cfg.Host.Restartable(err) {
@@ -43,21 +43,21 @@ func (l *lifecycle) own(ctx context.Context, replica *replicated.Replica) error 
 
 // runLocation returns nil if it has stopped the location for a handover.
 func (l *lifecycle) runLocation(owner *replicated.Owner, replica *replicated.Replica) error {
-	ctx, yield := context.WithCancel(owner.Context())
+	ctx, stepDown := context.WithCancel(owner.Context())
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer owner.Close() // the location closes it too, unless its start fails early
-	defer yield()
+	defer stepDown()
 	watcher.Go(func() {
-		defer yield()
+		defer stepDown()
 		for v := l.state.load(); ctx.Err() == nil && !v.stopping; v = l.state.load() {
-			if v.unfit() != "" && l.machine.members.successor(ctx, replica) != nil {
+			if v.unfitReason() != "" && l.machine.members.findSuccessor(ctx, replica) != nil {
 				if v.location != nil && !v.location.ClockTrusted() {
 					l.state.update(func(v *view) { v.badClock = true })
 				}
 				return
 			}
-			l.state.pause(ctx, v, pollInterval)
+			l.state.awaitChange(ctx, v, pollInterval)
 		}
 	})
 	location, err := l.cfg.Host.StartLocation(ctx, Ownership{Machine: l.machine, Store: owner, Mesh: meshNet{l.cfg, l.state, owner}, ClockChecked: l.peers.clockChecked(),
@@ -65,7 +65,7 @@ func (l *lifecycle) runLocation(owner *replicated.Owner, replica *replicated.Rep
 	if err == nil {
 		err = l.serve(ctx, owner, location)
 	}
-	if errors.Is(owner.Err(), replicated.ErrDeposed) && l.finalOf(err) == nil {
+	if errors.Is(owner.Err(), replicated.ErrDeposed) && l.matchFinalError(err) == nil {
 		return owner.Err()
 	}
 	if errors.Is(err, context.Canceled) {
@@ -81,7 +81,8 @@ func (l *lifecycle) isTakeover(ctx context.Context) bool {
 	})
 }
 
-func (l *lifecycle) finalOf(err error) error {
+// matchFinalError returns the error of Config.Final that err wraps, or nil.
+func (l *lifecycle) matchFinalError(err error) error {
 	for _, final := range l.cfg.Final {
 		if errors.Is(err, final) {
 			return final
@@ -90,8 +91,8 @@ func (l *lifecycle) finalOf(err error) error {
 	return nil
 }
 
-// endOthers stops the other machines. One that misses this gets the same error if it takes over.
-func (l *lifecycle) endOthers(ctx context.Context, final error) {
+// stopOtherMachines stops the other machines. One that misses this gets the same error if it takes over.
+func (l *lifecycle) stopOtherMachines(ctx context.Context, final error) {
 	var calls sync.WaitGroup
 	for _, p := range l.peers.all() {
 		calls.Go(func() { _, _ = p.call(ctx, endPath, final.Error()) })
@@ -115,13 +116,13 @@ func (l *lifecycle) serve(ctx context.Context, owner *replicated.Owner, location
 
 // handOver passes the leadership on if this machine is unfit to own and another is fit. It reports whether it did.
 func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) bool {
-	reason := l.state.load().unfit()
+	reason := l.state.load().unfitReason()
 	if reason == "" || !replica.IsLeader() {
 		return false
 	}
 	transfer, cancel := context.WithTimeout(ctx, l.cfg.handoverTimeout())
 	defer cancel()
-	next := l.machine.members.successor(transfer, replica)
+	next := l.machine.members.findSuccessor(transfer, replica)
 	if next == nil {
 		return false
 	}

@@ -29,15 +29,15 @@ type peer struct {
 	current   atomic.Pointer[report] // nil while it does not answer
 	lastKnown atomic.Pointer[report] // nil if it has never answered
 
-	mu         sync.Mutex
-	streams    context.Context // of the present connections
-	endStreams context.CancelFunc
+	mu            sync.Mutex
+	streamsCtx    context.Context // the lifetime of the current connections
+	cancelStreams context.CancelFunc
 }
 
 func newPeer(ctx context.Context, l *link, member replicated.Member) *peer {
 	p := &peer{member: member, link: l}
 	p.ctx, p.close = context.WithCancel(ctx)
-	p.streams, p.endStreams = context.WithCancel(p.ctx)
+	p.streamsCtx, p.cancelStreams = context.WithCancel(p.ctx)
 	p.control = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dialConn(ctx, controlStream) }}
 	p.proxy = gateway.NewProxy(func(ctx context.Context) (net.Conn, error) { return p.dialConn(ctx, httpStream) })
 	return p
@@ -47,8 +47,8 @@ func newPeer(ctx context.Context, l *link, member replicated.Member) *peer {
 func (p *peer) disconnect() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.endStreams()
-	p.streams, p.endStreams = context.WithCancel(p.ctx)
+	p.cancelStreams()
+	p.streamsCtx, p.cancelStreams = context.WithCancel(p.ctx)
 }
 
 // stream is a connection to a peer.
@@ -66,7 +66,7 @@ func (s *stream) Close() error {
 
 func (p *peer) dial(ctx context.Context, h hello) (*stream, error) {
 	p.mu.Lock()
-	lifetime := p.streams
+	lifetime := p.streamsCtx
 	p.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -86,8 +86,8 @@ func (p *peer) dialConn(ctx context.Context, kind streamKind) (net.Conn, error) 
 	return s, nil
 }
 
-// pass serves a client through this peer. It returns false, with the connection untouched, if the peer is nil or unreachable.
-func (p *peer) pass(ctx context.Context, kind streamKind, client net.Conn) bool {
+// proxyConn serves a client through this peer. It returns false, with the connection untouched, if the peer is nil or unreachable.
+func (p *peer) proxyConn(ctx context.Context, kind streamKind, client net.Conn) bool {
 	if p == nil {
 		return false
 	}

@@ -58,12 +58,12 @@ func (ps *peers) close() {
 
 func (ps *peers) watch(p *peer) {
 	for wasUp := false; p.ctx.Err() == nil; _ = env.Sleep(p.ctx, ps.cfg.Env.Clock, pollInterval) {
-		asked := ps.cfg.Env.Clock.Monotonic()
+		sentAt := ps.cfg.Env.Clock.Monotonic()
 		r := p.poll(p.ctx)
 		switch {
 		case r == nil && ps.owner(ps.state.load()) != p:
 			p.disconnect()
-		case r != nil && r.ClockTrusted && (ps.cfg.Env.Clock.Monotonic()-asked).Milliseconds() < maxClockOffsetMs: // a slow answer looks like an offset
+		case r != nil && r.ClockTrusted && (ps.cfg.Env.Clock.Monotonic()-sentAt).Milliseconds() < maxClockOffsetMs: // a slow answer looks like an offset
 			ps.compareClock(r.WallMs)
 		}
 		if wasUp && r == nil && p.ctx.Err() == nil {
@@ -94,8 +94,8 @@ func (ps *peers) owner(v *view) *peer {
 	return p
 }
 
-// named returns the peer with a name, or nil.
-func (ps *peers) named(name string) *peer {
+// byName returns the peer with a name, or nil.
+func (ps *peers) byName(name string) *peer {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for id, p := range ps.byID {
@@ -106,22 +106,22 @@ func (ps *peers) named(name string) *peer {
 	return nil
 }
 
-// target returns the next hop to a machine, or nil. The owner has the empty name, and may reach a machine that does not answer here.
-func (ps *peers) target(v *view, name string) *peer {
-	if p := ps.named(name); p != nil && p.current.Load() != nil {
+// nextHop returns the next hop to a machine, or nil. The owner has the empty name, and may reach a machine that does not answer here.
+func (ps *peers) nextHop(v *view, name string) *peer {
+	if p := ps.byName(name); p != nil && p.current.Load() != nil {
 		return p
 	}
 	return ps.owner(v)
 }
 
 // leader returns the peer that says that it leads, or nil. A deposed one may say so for a moment.
-func (ps *peers) leader() (leader *peer, said *report) {
+func (ps *peers) leader() (leader *peer, leaderReport *report) {
 	for _, p := range ps.all() {
-		if r := p.current.Load(); r != nil && r.Leader && (said == nil || r.Index > said.Index) {
-			leader, said = p, r
+		if r := p.current.Load(); r != nil && r.Leader && (leaderReport == nil || r.Index > leaderReport.Index) {
+			leader, leaderReport = p, r
 		}
 	}
-	return leader, said
+	return leader, leaderReport
 }
 
 // reportOf returns the latest report of a member, or nil if it does not answer.

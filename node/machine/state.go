@@ -15,7 +15,7 @@ type view struct {
 	group    uint64              // 0 until the machine has founded or joined one
 	stores   *stores             // nil while they are closed
 	replica  *replicated.Replica // nil unless the machine takes part in the log
-	activity string              // what a machine without a replica does or lacks
+	activity string              // why the machine has no replica, as a status text
 	copying  bool
 
 	owning   bool // from before Replica.Claim until after the handover
@@ -41,8 +41,8 @@ type view struct {
 // runsServices reports whether the services of an owner or of a follower run here.
 func (v *view) runsServices() bool { return v.owning || v.follower != nil || v.followerClosing }
 
-// unfit returns why another machine should be the owner, or nothing.
-func (v *view) unfit() string {
+// unfitReason returns why another machine should be the owner, or "".
+func (v *view) unfitReason() string {
 	switch {
 	case v.stopping:
 		return "it is stopping"
@@ -86,14 +86,14 @@ func (s *state) update(change func(*view)) {
 	close(old.outdated)
 }
 
-// wake ends all pauses.
+// wake makes all calls of awaitChange return.
 func (s *state) wake() { s.update(func(*view) {}) }
 
-// recheckInterval is how often a waiter looks at what changes without a new view.
+// recheckInterval is how often a waiter polls conditions that change without a new view.
 const recheckInterval = 20 * time.Millisecond
 
-// pause waits until a view is outdated, for a limited time.
-func (s *state) pause(ctx context.Context, v *view, limit time.Duration) {
+// awaitChange waits until a view is outdated, for a limited time.
+func (s *state) awaitChange(ctx context.Context, v *view, limit time.Duration) {
 	timer := s.cfg.Env.Clock.Timer(limit)
 	defer timer.Stop()
 	select {
@@ -106,8 +106,8 @@ func (s *state) pause(ctx context.Context, v *view, limit time.Duration) {
 // holdTimeout is how long a client waits for an owner before it is refused.
 const holdTimeout = 10 * time.Second
 
-// hold repeats an attempt to reach the owner until one succeeds. It gives up after holdTimeout, or when the machine stops.
-func (s *state) hold(ctx context.Context, attempt func(*view) bool) bool {
+// retryUntilRouted repeats an attempt to reach the owner until one succeeds. It gives up after holdTimeout, or when the machine stops.
+func (s *state) retryUntilRouted(ctx context.Context, attempt func(*view) bool) bool {
 	clock := s.cfg.Env.Clock
 	for deadline := clock.Monotonic() + holdTimeout; ctx.Err() == nil && clock.Monotonic() < deadline; {
 		v := s.load()
@@ -117,7 +117,7 @@ func (s *state) hold(ctx context.Context, attempt func(*view) bool) bool {
 		if v.refusing {
 			return false
 		}
-		s.pause(ctx, v, recheckInterval)
+		s.awaitChange(ctx, v, recheckInterval)
 	}
 	return false
 }
@@ -142,16 +142,16 @@ type report struct {
 	ClockTrusted bool                `json:"clockTrusted"`
 }
 
-// follows reports whether the machine has answered and replicates the shared log. That includes the leader.
-func (r *report) follows() bool { return r != nil && len(r.Members) > 0 && !r.Hanging }
+// isReplicating reports whether the machine has answered and replicates the shared log. That includes the leader.
+func (r *report) isReplicating() bool { return r != nil && len(r.Members) > 0 && !r.Hanging }
 
 func (s *state) report() *report {
 	v := s.load()
 	r := &report{About: s.cfg.About, Self: v.self, Group: v.group, Started: v.started, Serving: v.location != nil, Copying: v.copying, Drained: v.drained,
-		Damaged: v.damaged, Unfit: v.unfit()}
+		Damaged: v.damaged, Unfit: v.unfitReason()}
 	if v.replica != nil {
 		r.Members, r.Index, r.Leader = v.replica.Members(), v.replica.Index(), v.replica.IsLeader()
-		if r.Hanging = v.replica.Hangs(); r.Hanging {
+		if r.Hanging = v.replica.IsDiskStalled(); r.Hanging {
 			r.Unfit = "its disk does not answer"
 		}
 	}

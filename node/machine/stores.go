@@ -122,16 +122,16 @@ func (s *stores) sendCopy(to io.Writer) error {
 		return kv.ErrClosed
 	}
 	defer s.copies.RUnlock()
-	return replicated.SendCopy(s.data, writerUntil{s.ctx, to})
+	return replicated.SendCopy(s.data, contextWriter{s.ctx, to})
 }
 
-// writerUntil fails once its context has ended.
-type writerUntil struct {
+// contextWriter fails once its context has ended.
+type contextWriter struct {
 	ctx context.Context
 	to  io.Writer
 }
 
-func (w writerUntil) Write(data []byte) (int, error) {
+func (w contextWriter) Write(data []byte) (int, error) {
 	if err := context.Cause(w.ctx); err != nil {
 		return 0, err
 	}

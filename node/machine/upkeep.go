@@ -28,15 +28,16 @@ type upkeep struct {
 
 func (u *upkeep) run(ctx context.Context) {
 	for ; ctx.Err() == nil; _ = env.Sleep(ctx, u.cfg.Env.Clock, pollInterval) {
-		err := errors.Join(u.checkDamaged(), u.followMembers(ctx), u.members.promote(ctx, u.replica), u.replica.Trim(u.retention(u.checkDisk())))
+		err := errors.Join(u.checkDamaged(), u.syncMembers(ctx), u.members.promoteLearners(ctx, u.replica), u.replica.Trim(u.retention(u.checkDisk())))
 		if err != nil && u.replica.Err() == nil {
 			u.cfg.Log.Debug("upkeep of the machine is incomplete", "error", err)
 		}
 	}
 }
 
-// followMembers prefers the leader's list to that of the log here, which ends early on a machine that was removed or has moved.
-func (u *upkeep) followMembers(ctx context.Context) error {
+// syncMembers updates this machine's list of members. It prefers the leader's list to that of the local log, which ends early
+// on a machine that was removed or has moved.
+func (u *upkeep) syncMembers(ctx context.Context) error {
 	v := u.state.load()
 	_, leader := u.peers.leader()
 	if u.replica.IsLeader() {
@@ -98,7 +99,7 @@ func (u *upkeep) retention(diskBytes int64) replicated.Retention {
 			index = r.Index
 		}
 		keep.Needed = min(keep.Needed, index)
-		if r := p.current.Load(); r.follows() || r != nil && r.Copying {
+		if r := p.current.Load(); r.isReplicating() || r != nil && r.Copying {
 			keep.NeededByUp = min(keep.NeededByUp, index)
 		}
 	}

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	queueSpans     = 4096
+	maxQueuedSpans = 4096
 	exportInterval = time.Second
 	exportTimeout  = 10 * time.Second // of one batch, with its retries
 	closeTimeout   = time.Second
@@ -71,7 +71,7 @@ func New(cfg Config) (*Backend, error) {
 	b.provider = sdk.NewTracerProvider(
 		sdk.WithSampler(sdk.AlwaysSample()), // tracing.Tracer has decided
 		sdk.WithoutPanicRecording(),         // the value of a panic may quote data
-		sdk.WithBatcher(e, sdk.WithMaxQueueSize(queueSpans), sdk.WithBatchTimeout(exportInterval)),
+		sdk.WithBatcher(e, sdk.WithMaxQueueSize(maxQueuedSpans), sdk.WithBatchTimeout(exportInterval)),
 		sdk.WithResource(resource.NewSchemaless(attribute.String("service.name", "selvedge"), attribute.String("service.version", cfg.Version),
 			attribute.String("selvedge.location", cfg.Location))))
 	b.tracer = b.provider.Tracer("selvedge")

@@ -39,7 +39,7 @@ func TestASilentCollectorDelaysOnlyClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		b, start := open(t, "http://127.0.0.1:4318", silentNet{}, &log), time.Now()
-		for range 2 * queueSpans {
+		for range 2 * maxQueuedSpans {
 			_, span := b.Start("", tracing.Server, "read")
 			span.End("")
 		}

@@ -75,7 +75,7 @@ func (k *Keeper) Keep(s Source) error {
 	active := &activeCertificate{Source: s}
 	files, err := k.read(s.Files)
 	if err == nil {
-		err = active.take(files)
+		err = active.install(files)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Key, err)
@@ -120,7 +120,7 @@ func (k *Keeper) read(names []string) ([][]byte, error) {
 	return out, nil
 }
 
-func (c *activeCertificate) take(files [][]byte) error {
+func (c *activeCertificate) install(files [][]byte) error {
 	leaf, err := leafOf(files[0])
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.Files[0], err)
@@ -179,8 +179,8 @@ func (k *Keeper) renew(c *activeCertificate, files [][]byte, err error) {
 			c.rejection, c.logged = "", false
 			return
 		}
-		if err = k.valid(files[0]); err == nil {
-			err = c.take(files)
+		if err = k.checkValidity(files[0]); err == nil {
+			err = c.install(files)
 		}
 	}
 	switch {
@@ -196,8 +196,8 @@ func (k *Keeper) renew(c *activeCertificate, files [][]byte, err error) {
 	}
 }
 
-// valid refuses a certificate outside its validity period.
-func (k *Keeper) valid(text []byte) error {
+// checkValidity refuses a certificate outside its validity period.
+func (k *Keeper) checkValidity(text []byte) error {
 	leaf, err := leafOf(text)
 	now := k.now()
 	switch {
@@ -217,7 +217,7 @@ func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UT
 
 // warn logs an upcoming expiry once a day. The caller holds mu.
 func (k *Keeper) warn(c *activeCertificate) {
-	reason := k.reason(c)
+	reason := k.expiryWarning(c)
 	if reason == "" || reason == c.warned {
 		return
 	}
@@ -228,8 +228,8 @@ func (k *Keeper) warn(c *activeCertificate) {
 	k.cfg.Log.Warn(reason)
 }
 
-// reason returns the warning for a certificate that expires soon, or "".
-func (k *Keeper) reason(c *activeCertificate) string {
+// expiryWarning returns the warning for a certificate that expires soon, or "".
+func (k *Keeper) expiryWarning(c *activeCertificate) string {
 	left := c.expires.Sub(k.now())
 	if left > ExpiryWarning {
 		return ""
@@ -252,7 +252,7 @@ func (k *Keeper) Reasons() []string {
 	defer k.mu.Unlock()
 	var out []string
 	for _, c := range k.all {
-		if reason := k.reason(c); reason != "" {
+		if reason := k.expiryWarning(c); reason != "" {
 			out = append(out, reason)
 		}
 	}

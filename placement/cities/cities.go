@@ -37,12 +37,12 @@ type Cities struct {
 	byName      map[string][]int    // indexes into all, by folded name
 	byOtherName map[string][]int    // by folded name in other languages
 	areas       map[string][]string // by folded name or code: countries, as DE, and regions, as US-OR
-	people      map[string]float64  // population of the table's cities, by country
+	population  map[string]float64  // population of the table's cities, by country
 }
 
 // Load reads the table.
 func Load() *Cities {
-	c := &Cities{byName: map[string][]int{}, byOtherName: map[string][]int{}, areas: map[string][]string{}, people: map[string]float64{}}
+	c := &Cities{byName: map[string][]int{}, byOtherName: map[string][]int{}, areas: map[string][]string{}, population: map[string]float64{}}
 	for fields := range lines(areaTable) {
 		for name := range strings.SplitSeq(fields[1], "|") {
 			c.areas[Fold(name)] = append(c.areas[Fold(name)], fields[0])
@@ -54,7 +54,7 @@ func Load() *Cities {
 		people, _ := strconv.ParseFloat(fields[5], 64)
 		at := len(c.all)
 		c.all = append(c.all, City{fields[0], fields[1], fields[2], latitude, longitude, people})
-		c.people[fields[2]] += people
+		c.population[fields[2]] += people
 		key := Fold(fields[0])
 		c.byName[key] = append(c.byName[key], at)
 		for name := range strings.SplitSeq(fields[6], "|") {
@@ -79,9 +79,9 @@ func lines(text string) func(yield func([]string) bool) {
 }
 
 // Largest returns the cities with at least that population, largest first.
-func (c *Cities) Largest(people float64) []City {
+func (c *Cities) Largest(minPopulation float64) []City {
 	for i, city := range c.all {
-		if city.People < people {
+		if city.People < minPopulation {
 			return c.all[:i]
 		}
 	}
@@ -102,7 +102,7 @@ func (c *Cities) Country(name string) (code string, known bool) {
 func (c *Cities) Distribute(country string, number float64, visit func(City, float64)) {
 	for _, city := range c.all {
 		if city.Country == country {
-			visit(city, number*city.People/c.people[country])
+			visit(city, number*city.People/c.population[country])
 		}
 	}
 }

@@ -30,8 +30,8 @@ func (s Set) Has(point int) bool { return s[point>>6]&(1<<(point&63)) != 0 }
 // remove deletes a point.
 func (s Set) remove(point int) { s[point>>6] &^= 1 << (point & 63) }
 
-// Holds reports whether s is a superset of other.
-func (s Set) Holds(other Set) bool {
+// ContainsAll reports whether s is a superset of other.
+func (s Set) ContainsAll(other Set) bool {
 	for i, word := range other {
 		if word&^s[i] != 0 {
 			return false
@@ -72,11 +72,11 @@ func Choose(p Problem, step func(chosen int, weight float64) error) (*Choice, er
 	for _, set := range p.Keep {
 		c.add(set)
 	}
-	if err := c.fill(step); err != nil {
+	if err := c.fillGreedily(step); err != nil {
 		return nil, err
 	}
 	for range maxSweeps {
-		improved := c.exchange()
+		improved := c.improveBySwaps()
 		if err := step(len(c.Chosen), c.Weight); err != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func Choose(p Problem, step func(chosen int, weight float64) error) (*Choice, er
 			break
 		}
 	}
-	c.DropIdle()
+	c.DropRedundant()
 	return c, nil
 }
 
@@ -159,9 +159,9 @@ func (c *Choice) gain(set int) (weight float64) {
 // epsilon is the smallest gain that is not a rounding error.
 func (c *Choice) epsilon() float64 { return c.total * 1e-12 }
 
-// fill adds the best set until the choice is full or no set adds weight. Gains only
+// fillGreedily adds the best set until the choice is full or no set adds weight. Gains only
 // decrease, so most need not be recomputed (the lazy greedy algorithm of Minoux, 1978).
-func (c *Choice) fill(step func(int, float64) error) error {
+func (c *Choice) fillGreedily(step func(int, float64) error) error {
 	if len(c.Chosen) >= c.Budget {
 		return nil
 	}
@@ -222,10 +222,10 @@ func (c *Choice) Replace(at, set int) {
 	c.Chosen[at] = set
 }
 
-// exchange tries each unchosen set once, and makes its best swap if that adds weight. One
+// improveBySwaps tries each unchosen set once, and makes its best swap if that adds weight. One
 // pass over a set's points yields its gain against every chosen set (Resende and Werneck,
 // 2004).
-func (c *Choice) exchange() (improved bool) {
+func (c *Choice) improveBySwaps() (improved bool) {
 	if len(c.Chosen) < c.Budget || len(c.Chosen) == len(c.Keep) {
 		return false
 	}
@@ -269,9 +269,9 @@ func (c *Choice) soleWeights(at []int) []float64 {
 	return soleWeights
 }
 
-// DropIdle removes redundant sets and reports whether there were any. Choose leaves none,
+// DropRedundant removes redundant sets and reports whether there were any. Choose leaves none,
 // but Replace may.
-func (c *Choice) DropIdle() (dropped bool) {
+func (c *Choice) DropRedundant() (dropped bool) {
 	at := make([]int, len(c.Sets))
 	for index := len(c.Chosen) - 1; index >= len(c.Keep); index-- {
 		if c.soleWeights(at)[index] <= c.epsilon() {

@@ -77,7 +77,7 @@ func (a *Accumulator) Add(v value.Value, weight int64) {
 		if a.sum.addNumber(v, f, weight); a.Kind.hasSquares() {
 			a.squares.addSquare(v, f, weight)
 		}
-	case a.Kind != Count && a.selects(v, a.order):
+	case a.Kind != Count && a.replacesSelected(v, a.order):
 		a.selected = v.Clone()
 	}
 	a.count += weight
@@ -89,14 +89,14 @@ func (a *Accumulator) AddOrdered(v value.Value, order []byte) {
 		a.Add(v, 1)
 		return
 	}
-	if a.selects(v, string(order)) {
+	if a.replacesSelected(v, string(order)) {
 		a.selected, a.order = v.Clone(), string(order)
 	}
 	a.count++
 }
 
-// selects reports whether a later value replaces the selected one.
-func (a *Accumulator) selects(v value.Value, order string) bool {
+// replacesSelected reports whether a later value replaces the selected one.
+func (a *Accumulator) replacesSelected(v value.Value, order string) bool {
 	switch {
 	case a.count == 0:
 		return true
@@ -116,7 +116,7 @@ func (a *Accumulator) Merge(later *Accumulator) {
 	case a.Kind.hasSum():
 		a.sum.Merge(&later.sum)
 		a.squares.Merge(&later.squares)
-	case a.Kind != Count && later.count > 0 && a.selects(later.selected, later.order):
+	case a.Kind != Count && later.count > 0 && a.replacesSelected(later.selected, later.order):
 		a.selected, a.order = later.selected, later.order
 	}
 	a.count += later.count

@@ -18,7 +18,7 @@ const (
 	negativeFlag = 1 << 5 // of the mantissa
 )
 
-// ErrDamaged is the error for bytes that are no accumulator.
+// ErrDamaged is the error for bytes that do not encode an accumulator.
 var ErrDamaged = errors.New("a stored aggregate is damaged")
 
 // Append appends the encoded accumulator.

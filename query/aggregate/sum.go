@@ -65,7 +65,7 @@ func (s *ExactSum) addNumber(number value.Value, f float64, weight int64) {
 
 // addSquare is addNumber for the square of the number.
 func (s *ExactSum) addSquare(number value.Value, f float64, weight int64) {
-	if math.Abs(f) >= maxExactInt || !safeFactor(f) {
+	if math.Abs(f) >= maxExactInt || !isSafeFactor(f) {
 		x := wideOf(number)
 		s.addWide(x.Mul(x, x), weight)
 		return
@@ -75,7 +75,9 @@ func (s *ExactSum) addSquare(number value.Value, f float64, weight int64) {
 	s.addWeighted(lost, weight)
 }
 
-func safeFactor(f float64) bool { return f == 0 || math.Abs(f) > minFactor && math.Abs(f) < maxFactor }
+func isSafeFactor(f float64) bool {
+	return f == 0 || math.Abs(f) > minFactor && math.Abs(f) < maxFactor
+}
 
 // twoProduct returns a rounded product and its error. The conversion keeps the compiler from fusing it with a later addition.
 func twoProduct(a, b float64) (product, lost float64) {
@@ -94,7 +96,7 @@ func (s *ExactSum) addWeighted(f float64, weight int64) {
 	switch w := float64(weight); {
 	case weight == 1:
 		s.AddFloat(f)
-	case safeFactor(f) && math.Abs(w) < maxExactInt:
+	case isSafeFactor(f) && math.Abs(w) < maxExactInt:
 		product, lost := twoProduct(f, w)
 		s.AddFloat(product)
 		s.AddFloat(lost)

@@ -14,24 +14,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// analysis knows where a query touches placed collections.
+// analysis records where a query touches placed collections, those whose rows are stored in regions.
 type analysis struct {
 	Config
 	constants
-	rowOf     map[*ast.Variable]*rows.Collection // the variables of loops over placed collections
-	position  map[*ast.Variable]int              // grows with the place of a loop in the text; above 0
-	policies  map[string]region.Policy
-	names     map[string]bool // of variables
-	variables int             // the next ID
-	err       error           // the first refusal
-	cutErr    error           // why the query cannot be cut, although it may run unchanged in its Home
+	rowOf          map[*ast.Variable]*rows.Collection // the variables of loops over placed collections
+	position       map[*ast.Variable]int              // grows with the place of a loop in the text; above 0
+	policies       map[string]region.Policy
+	names          map[string]bool // of variables
+	nextVariableID int             // the next ID
+	err            error           // the first refusal
+	cutErr         error           // why the query cannot be cut, although it may run unchanged in its Home
 }
 
 func (a *analysis) fail(err error) { a.err = cmp.Or(a.err, err) }
 
 func newAnalysis(checked *check.Checked, cfg Config) *analysis {
 	a := &analysis{
-		Config: cfg, variables: checked.Variables, policies: map[string]region.Policy{}, names: map[string]bool{},
+		Config: cfg, nextVariableID: checked.Variables, policies: map[string]region.Policy{}, names: map[string]bool{},
 		rowOf: map[*ast.Variable]*rows.Collection{}, position: map[*ast.Variable]int{},
 		constants: constants{bind: map[string]value.Value{}, defined: map[*ast.Variable]ast.Expr{}, lists: map[*ast.Variable]ast.Expr{}},
 	}
@@ -57,16 +57,16 @@ func (a *analysis) index(ops ...ast.Operation) {
 				a.defined[g.Var] = g.Expr
 			}
 		case *ast.For:
-			a.lists[o.Var], a.rowOf[o.Var], a.position[o.Var] = o.In, a.scanned(o.In), a.steps
+			a.lists[o.Var], a.rowOf[o.Var], a.position[o.Var] = o.In, a.scannedCollection(o.In), a.steps
 		}
 		return true
 	}, nil)
 }
 
-// variable makes a variable with an unused name.
-func (a *analysis) variable(name string) *ast.Variable {
-	v := &ast.Variable{Name: name + strconv.Itoa(a.variables), ID: a.variables, Internal: true}
-	a.variables++
+// newVariable makes a variable with an unused name.
+func (a *analysis) newVariable(name string) *ast.Variable {
+	v := &ast.Variable{Name: name + strconv.Itoa(a.nextVariableID), ID: a.nextVariableID, Internal: true}
+	a.nextVariableID++
 	a.reserveName(v)
 	return v
 }
@@ -82,8 +82,8 @@ func (a *analysis) reserveName(v *ast.Variable) {
 	}
 }
 
-// placed returns the collection of a name if it is placed.
-func (a *analysis) placed(name string) *rows.Collection {
+// placedCollection returns the collection of a name if it is placed.
+func (a *analysis) placedCollection(name string) *rows.Collection {
 	if c, ok := a.Reader.Collection(name); ok && c.Placement != nil {
 		return c
 	}
@@ -104,20 +104,20 @@ func scansCollection(f *fn.Function) bool {
 	return f != nil && f.Reads && len(f.Params) > 0 && f.Params[0].Types&fn.Collection != 0 && f.Name != "DOCUMENT" && f.Name != "SCHEMA_GET"
 }
 
-// scanned returns the placed collection that an expression is, searches or counts.
-func (a *analysis) scanned(e ast.Expr) *rows.Collection {
+// scannedCollection returns the placed collection that an expression is, searches or counts.
+func (a *analysis) scannedCollection(e ast.Expr) *rows.Collection {
 	if c, ok := e.(*ast.CollectionRef); ok {
-		return a.placed(c.Collection.Name)
+		return a.placedCollection(c.Collection.Name)
 	}
 	if c, f := functionOf(e); scansCollection(f) {
 		name, _ := a.collectionName(c.Args[0])
-		return a.placed(name)
+		return a.placedCollection(name)
 	}
 	return nil
 }
 
-// opaque reports whether a call may scan a collection that is known only at run time. In a region it would miss the rows of the others.
-func (a *analysis) opaque(e ast.Expr) bool {
+// mayScanUnknown reports whether a call may scan a collection that is known only at run time. In a region it would miss the rows of the others.
+func (a *analysis) mayScanUnknown(e ast.Expr) bool {
 	c, f := functionOf(e)
 	if scansCollection(f) {
 		_, known := a.collectionName(c.Args[0])
@@ -146,7 +146,7 @@ func (a *analysis) needsCoordinator(e ast.Expr) bool {
 	name, _ := a.collectionName(named)
 	name, _, _ = strings.Cut(name, "/")
 	c, exists := a.Reader.Collection(name)
-	return exists && isUnreplicated(c) || a.opaque(e)
+	return exists && isUnreplicated(c) || a.mayScanUnknown(e)
 }
 
 // lookup is a call of DOCUMENT that reads a placed collection.
@@ -168,7 +168,7 @@ func (a *analysis) lookupOf(e ast.Expr) *lookup {
 	named, scalar := "", false
 	if len(c.Args) > 1 {
 		named, _ = a.collectionName(c.Args[0])
-		if l.collection = a.placed(named); l.collection == nil {
+		if l.collection = a.placedCollection(named); l.collection == nil {
 			return nil
 		}
 	}
@@ -183,7 +183,7 @@ func (a *analysis) lookupOf(e ast.Expr) *lookup {
 			if !whole {
 				name, key = named, v.Str()
 			}
-			l.collection = cmp.Or(l.collection, a.placed(name))
+			l.collection = cmp.Or(l.collection, a.placedCollection(name))
 			if known && l.collection != nil && l.collection.Name == name {
 				l.keys = append(l.keys, value.String(key))
 			} else {
@@ -203,9 +203,9 @@ func (a *analysis) firstPlaced(ops ...ast.Operation) string {
 	ast.WalkBlock(&ast.Block{Ops: ops}, func(o ast.Operation) bool {
 		switch o := o.(type) {
 		case *ast.Modify:
-			found = cmp.Or(found, a.placed(o.Into.Name))
+			found = cmp.Or(found, a.placedCollection(o.Into.Name))
 		case *ast.Upsert:
-			found = cmp.Or(found, a.placed(o.Into.Name))
+			found = cmp.Or(found, a.placedCollection(o.Into.Name))
 		case *ast.Traversal, *ast.PathSearch:
 			found = cmp.Or(found, walkOf(o, a).placed)
 		}
@@ -214,7 +214,7 @@ func (a *analysis) firstPlaced(ops ...ast.Operation) string {
 		if l := a.lookupOf(e); l != nil {
 			found = cmp.Or(found, l.collection)
 		}
-		found = cmp.Or(found, a.scanned(e))
+		found = cmp.Or(found, a.scannedCollection(e))
 		return found == nil
 	})
 	if found == nil {

@@ -25,9 +25,9 @@ type constants struct {
 	steps   int
 }
 
-func (k *constants) exhausted() error {
+func (k *constants) checkStepLimit() error {
 	if k.steps > maxSteps {
-		return refuse("the query has too many keys and conditions to find its regions: send fewer at a time, or %s", useHeader)
+		return refuse("the query has too many keys and conditions to find its regions: send fewer at a time, or %s", regionHeaderHint)
 	}
 	return nil
 }
@@ -135,8 +135,8 @@ func (k *constants) sources(e ast.Expr) (found []*ast.Variable) {
 	return found
 }
 
-// assume runs do while the variable of a loop stands for one item.
-func (k *constants) assume(v *ast.Variable, item ast.Expr, do func()) {
+// withBinding runs do while the variable of a loop stands for one item.
+func (k *constants) withBinding(v *ast.Variable, item ast.Expr, do func()) {
 	k.defined[v] = item
 	do()
 	delete(k.defined, v)
@@ -147,7 +147,7 @@ func (k *constants) eachBinding(e ast.Expr, do func()) {
 	for _, v := range k.sources(e) {
 		if items, _ := k.items(k.lists[v]); len(items) > 0 && k.defined[v] == nil {
 			for _, item := range items {
-				k.assume(v, item, do)
+				k.withBinding(v, item, do)
 			}
 			return
 		}

@@ -10,17 +10,17 @@ import (
 // maxParts bounds the cursors that one query opens in a region.
 const maxParts = 32
 
-// cutter turns a normalized query into its final part.
+// cutter splits ("cuts") a normalized query into regional parts and the final part that combines their rows.
 type cutter struct {
 	*analysis
-	parts    []*Part
-	once     ast.Set    // variables that have one value for the whole query
-	portable ast.Set    // the variables in once that each region can compute for itself
-	prelude  []*ast.Let // their definitions, in order
+	parts         []*Part
+	loopInvariant ast.Set    // variables that have one value for the whole query
+	portable      ast.Set    // the loop-invariant variables that each region can compute for itself
+	prelude       []*ast.Let // their definitions, in order
 }
 
-// block cuts a block that runs once. With fullCount its last LIMIT counts the rows that it leaves out.
-func (c *cutter) block(b *ast.Block, fullCount bool) *ast.Block {
+// cutBlock cuts a block that runs once. With fullCount its last LIMIT counts the rows that it leaves out.
+func (c *cutter) cutBlock(b *ast.Block, fullCount bool) *ast.Block {
 	h := &hoister{cutter: c}
 	var ops []ast.Operation
 	for _, o := range b.Ops {
@@ -40,7 +40,7 @@ func (c *cutter) block(b *ast.Block, fullCount bool) *ast.Block {
 	if at := slices.IndexFunc(ops, is[*ast.Collect]); at >= 0 {
 		needed := uses(ops[at+1:]...)
 		if slices.ContainsFunc(h.lets, func(o ast.Operation) bool { return needed.Has(o.(*ast.Let).Var) }) {
-			row := c.variable("row") // COLLECT hides the variables of its own block only
+			row := c.newVariable("row") // COLLECT hides the variables of its own block only
 			ops = []ast.Operation{&ast.For{Var: row, In: subquery(ops...)}, returning(ref(row))}
 		}
 	}
@@ -53,12 +53,12 @@ func (c *cutter) block(b *ast.Block, fullCount bool) *ast.Block {
 // staysInRegion reports whether a region has all the rows that some operations read for one of its rows.
 func (c *cutter) staysInRegion(ops ...ast.Operation) bool {
 	stays := true
-	eachOperation(ops, func(o ast.Operation, following []ast.Operation) { stays = stays && c.loopStays(o, following) })
+	eachOperation(ops, func(o ast.Operation, following []ast.Operation) { stays = stays && c.loopStaysInRegion(o, following) })
 	return stays && !anyExpr(ops, c.needsCoordinator)
 }
 
-// loopStays is staysInRegion for the loop itself, without its expressions. It is true for an operation that is no loop.
-func (c *cutter) loopStays(o ast.Operation, following []ast.Operation) bool {
+// loopStaysInRegion is staysInRegion for the loop itself, without its expressions. It is true for an operation that is not a loop.
+func (c *cutter) loopStaysInRegion(o ast.Operation, following []ast.Operation) bool {
 	if loop, ok := o.(*ast.For); ok {
 		return c.rowOf[loop.Var] == nil || c.Confined || c.colocated(loop, following)
 	}
@@ -81,7 +81,7 @@ type hoister struct {
 func (h *hoister) define(let *ast.Let) ast.Expr {
 	h.index(let)
 	h.lets = append(h.lets, let)
-	h.once.Add(let.Var)
+	h.loopInvariant.Add(let.Var)
 	if uses(let).Within(h.portable) && h.sameEverywhere(let) {
 		h.portable.Add(let.Var)
 		h.prelude = append(h.prelude, let)
@@ -94,30 +94,30 @@ func (h *hoister) hoist(e ast.Expr) ast.Expr {
 		return h.hoistLookup(l)
 	}
 	s, ok := e.(*ast.Subquery)
-	if !ok || !h.touchesPlaced(s.Body.Ops...) || !ast.Uses(s).Within(h.once) || h.inLoop && !repeatable(s.Body.Ops...) {
+	if !ok || !h.touchesPlaced(s.Body.Ops...) || !ast.Uses(s).Within(h.loopInvariant) || h.inLoop && !repeatable(s.Body.Ops...) {
 		return nil
 	}
 	return h.hoistSubquery(s)
 }
 
 func (h *hoister) hoistSubquery(s *ast.Subquery) ast.Expr {
-	return h.define(&ast.Let{Var: h.variable("rows"), Expr: &ast.Subquery{Pos: s.Pos, Body: h.block(s.Body, false)}})
+	return h.define(&ast.Let{Var: h.newVariable("rows"), Expr: &ast.Subquery{Pos: s.Pos, Body: h.cutBlock(s.Body, false)}})
 }
 
 // hoistLookup fetches all documents that a call of DOCUMENT can ask for, and answers the call from a table by key and by _id.
 func (h *hoister) hoistLookup(l *lookup) ast.Expr {
-	doc := h.variable("doc")
+	doc := h.newVariable("doc")
 	wanted := &ast.Binary{Op: ast.OpIn, L: attribute(ref(doc), "_key"), R: literal(value.OwnItems(l.keys))}
 	docs := h.hoistSubquery(subquery(&ast.For{Var: doc, In: collectionRef(l.collection)}, &ast.Filter{Cond: wanted}, returning(ref(doc))))
 	fields := func(name string) ast.Expr {
-		each := h.variable("doc")
+		each := h.newVariable("doc")
 		return subquery(&ast.For{Var: each, In: docs}, returning(attribute(ref(each), name)))
 	}
-	table := h.define(&ast.Let{Var: h.variable("table"), Expr: call("ZIP", call("APPEND", fields("_key"), fields("_id")), call("APPEND", docs, docs))})
+	table := h.define(&ast.Let{Var: h.newVariable("table"), Expr: call("ZIP", call("APPEND", fields("_key"), fields("_id")), call("APPEND", docs, docs))})
 	if !l.array {
 		return &ast.Index{Of: table, Index: l.argument}
 	}
-	id := h.variable("id")
+	id := h.newVariable("id")
 	found := &ast.Index{Of: table, Index: ref(id)}
 	return subquery(&ast.For{Var: id, In: l.argument}, &ast.Filter{Cond: found}, returning(found))
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Config is what a query is cut for.
+// Config describes the regions and the caller for which a query is split.
 type Config struct {
 	Reader  rows.Reader // the fabric's definitions, as the caller sees them
 	Bind    value.Value
@@ -48,7 +48,7 @@ func (r *Refusal) Error() string { return r.Reason }
 
 func refuse(format string, args ...any) error { return &Refusal{fmt.Sprintf(format, args...)} }
 
-const useHeader = "name one region in the header " + region.Header
+const regionHeaderHint = "name one region in the header " + region.Header
 
 // Query is a query that reads or writes placed collections.
 type Query struct {
@@ -67,13 +67,13 @@ type Query struct {
 func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	a := newAnalysis(checked, cfg)
 	if !a.touchesPlaced(checked.Query.Body.Ops...) {
-		return nil, a.exhausted()
+		return nil, a.checkStepLimit()
 	}
 	q := &Query{analysis: a, checked: checked, body: normalize(checked.Query.Body, a), Writes: len(checked.Writes) > 0}
 	a.index(q.body.Ops...)
 	q.ReadsLocal = slices.ContainsFunc(checked.Reads, isUnreplicated)
 	touched := regionsTouched(q.body, a)
-	if err := cmp.Or(a.exhausted(), a.err); err != nil {
+	if err := cmp.Or(a.checkStepLimit(), a.err); err != nil {
 		return nil, err
 	}
 	for _, c := range checked.Writes {
@@ -86,7 +86,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 		q.Home = touched[0]
 	case q.Writes:
 		return nil, refuse("a query that writes runs in exactly one region, and this one may concern %s: "+
-			"give the key or the placing field as a constant or a parameter, or %s", cmp.Or(strings.Join(touched, ", "), "none"), useHeader)
+			"give the key or the placing field as a constant or a parameter, or %s", cmp.Or(strings.Join(touched, ", "), "none"), regionHeaderHint)
 	}
 	return q, nil
 }
@@ -94,11 +94,11 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 // mayRunIn reports whether a member of a region may get the whole text, and has all the data.
 func (q *Query) mayRunIn(name string) bool {
 	a := q.analysis
-	return a.leakedKeyRegion(name, q.checked.Query.Body.Ops...) == "" && a.exhausted() == nil &&
+	return a.leakedKeyRegion(name, q.checked.Query.Body.Ops...) == "" && a.checkStepLimit() == nil &&
 		(slices.Contains(a.Member, name) || !q.ReadsLocal && !anyExpr(q.body.Ops, a.needsCoordinator))
 }
 
-// Plan is a query that was cut.
+// Plan is a query that was split into regional parts and a final part.
 type Plan struct {
 	Parts []*Part
 	Final *check.Checked
@@ -124,21 +124,21 @@ func (q *Query) Cut() (*Plan, error) {
 	if err := q.analysis.cutErr; err != nil {
 		return nil, err
 	}
-	c := &cutter{analysis: q.analysis, once: ast.Set{}, portable: ast.Set{}}
+	c := &cutter{analysis: q.analysis, loopInvariant: ast.Set{}, portable: ast.Set{}}
 	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.Home }); i >= 0 {
 		c.Regions, c.Confined = c.Regions[i:i+1], true
 	}
 	uniqueNames(q.body, c.analysis)
-	body := c.block(q.body, q.analysis.FullCount)
+	body := c.cutBlock(q.body, q.analysis.FullCount)
 	if name := c.firstPlaced(body.Ops...); name != "" {
 		c.fail(refuse("the query would join %s across regions. Begin with the loop over the placed collection, and join other placed collections "+
-			"by key or placing field, as in FILTER o.customer == c._key; follow edges from the end that places them; or %s", name, useHeader))
+			"by key or placing field, as in FILTER o.customer == c._key; follow edges from the end that places them; or %s", name, regionHeaderHint))
 	}
-	if err := cmp.Or(c.exhausted(), c.err); err != nil {
+	if err := cmp.Or(c.checkStepLimit(), c.err); err != nil {
 		return nil, err
 	}
 	final := *q.checked
-	final.Query, final.Variables = &ast.Query{Text: q.checked.Query.Text, Body: body}, c.variables
+	final.Query, final.Variables = &ast.Query{Text: q.checked.Query.Text, Body: body}, c.nextVariableID
 	return &Plan{Parts: c.parts, Final: &final}, nil
 }
 

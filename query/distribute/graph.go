@@ -42,8 +42,8 @@ func walkOf(o ast.Operation, a *analysis) walk {
 	default:
 		return w
 	}
-	if name, key, _ := strings.Cut(start.Str(), "/"); a.placed(name) != nil {
-		w.placed = a.placed(name)
+	if name, key, _ := strings.Cut(start.Str(), "/"); a.placedCollection(name) != nil {
+		w.placed = a.placedCollection(name)
 		w.start, _ = region.OfKey(key)
 	}
 	for _, edges := range edgesOf(set, a.Reader) {

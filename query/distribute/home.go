@@ -25,7 +25,7 @@ func regionsTouched(body *ast.Block, a *analysis) []string {
 	f := footprint{a, map[string]bool{}}
 	eachOperation(body.Ops, f.addOperation)
 	ast.WalkBlock(body, nil, func(e ast.Expr) bool {
-		if a.opaque(e) {
+		if a.mayScanUnknown(e) {
 			f.addAll(nil)
 		} else if l := a.lookupOf(e); l != nil {
 			for _, key := range l.keys {
@@ -57,7 +57,7 @@ func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
 			return
 		}
 		for _, r := range f.Regions {
-			if c.Placement.Includes(r.Name) && !slices.ContainsFunc(whileRowwise(following), conditionFolder{f.analysis, r.Name, o.Var}.rejects) {
+			if c.Placement.Includes(r.Name) && !slices.ContainsFunc(rowwisePrefix(following), conditionFolder{f.analysis, r.Name, o.Var}.rejectsAllRows) {
 				f.regions[r.Name] = true
 			}
 		}
@@ -76,7 +76,7 @@ func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
 
 // addWrite adds the regions of target, which is a key or a document.
 func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
-	c := f.placed(collection)
+	c := f.placedCollection(collection)
 	if c == nil {
 		return
 	}

@@ -29,7 +29,7 @@ func lastCollect(b *ast.Block) (*ast.Block, *ast.Collect) {
 // aggregates. The RETURN of the text is discarded, so nothing else can leave the region.
 func PartialAggregates(checked *check.Checked) error {
 	b, collect := lastCollect(checked.Query.Body)
-	if b == nil || !hasPhases(collect) {
+	if b == nil || !isDecomposable(collect) {
 		return refuse("the regional part of the query does not end with aggregates")
 	}
 	for i, a := range collect.Aggregates {
@@ -55,9 +55,9 @@ func CheckPublic(checked *check.Checked, public []string) error {
 		}
 	}
 	fields := publicFields{declared: public, paths: map[*ast.Variable]string{}, derived: ast.Set{}}
-	ast.WalkBlock(checked.Query.Body, fields.note, nil)
+	ast.WalkBlock(checked.Query.Body, fields.trackVariable, nil)
 	for _, g := range collect.Groups {
-		if !fields.cover(g.Expr) {
+		if !fields.isPublic(g.Expr) {
 			return refuse("the group %s is not computed from public fields alone: `selvedge region update REGION --public COLLECTION.FIELD,...` sets their list", g.Var.Name)
 		}
 	}
@@ -71,7 +71,7 @@ type publicFields struct {
 	derived  ast.Set                  // variables that follow from public fields and constants
 }
 
-func (p publicFields) note(o ast.Operation) bool {
+func (p publicFields) trackVariable(o ast.Operation) bool {
 	switch o := o.(type) {
 	case *ast.For:
 		if c, ok := o.In.(*ast.CollectionRef); ok {
@@ -80,7 +80,7 @@ func (p publicFields) note(o ast.Operation) bool {
 			p.derived.Add(o.Var)
 		}
 	case *ast.Let:
-		if p.paths[o.Var] = p.pathOf(o.Expr); p.cover(o.Expr) {
+		if p.paths[o.Var] = p.pathOf(o.Expr); p.isPublic(o.Expr) {
 			p.derived.Add(o.Var)
 		}
 	}
@@ -99,8 +99,8 @@ func (p publicFields) pathOf(e ast.Expr) string {
 	return ""
 }
 
-// cover reports whether an expression depends on public fields and constants alone.
-func (p publicFields) cover(e ast.Expr) bool {
+// isPublic reports whether an expression depends on public fields and constants alone.
+func (p publicFields) isPublic(e ast.Expr) bool {
 	covered := true
 	ast.Walk(e, func(x ast.Expr) bool {
 		switch x := x.(type) {

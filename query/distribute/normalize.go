@@ -13,7 +13,7 @@ import (
 // normalizer rewrites a query so that each scan of a placed collection is a FOR, each FILTER has one conjunct, and each INTO an expression.
 type normalizer struct {
 	*analysis
-	loops map[ast.Expr]bool // the collections that stand behind FOR ... IN
+	loops map[ast.Expr]bool // the expressions that FOR ... IN iterates over
 }
 
 func normalize(body *ast.Block, a *analysis) *ast.Block {
@@ -21,7 +21,7 @@ func normalize(body *ast.Block, a *analysis) *ast.Block {
 	for _, in := range a.lists {
 		n.loops[in] = true
 	}
-	return &ast.Block{Pos: body.Pos, Ops: rewriteBlocks(ast.TransformAll(body.Ops, n.expression), n.operations)}
+	return &ast.Block{Pos: body.Pos, Ops: rewriteBlocks(ast.TransformAll(body.Ops, n.rewriteExpr), n.rewriteOperations)}
 }
 
 // uniqueNames renames variables, so that those of different blocks do not clash in the text of a regional part.
@@ -34,13 +34,13 @@ func uniqueNames(body *ast.Block, a *analysis) {
 	})
 }
 
-func (n normalizer) expression(e ast.Expr) ast.Expr {
+func (n normalizer) rewriteExpr(e ast.Expr) ast.Expr {
 	c, f := functionOf(e)
 	if f == nil {
-		if n.scanned(e) == nil || n.loops[e] {
+		if n.scannedCollection(e) == nil || n.loops[e] {
 			return nil
 		}
-		row := n.variable("row")
+		row := n.newVariable("row")
 		return subquery(&ast.For{Var: row, In: e}, returning(ref(row)))
 	}
 	if len(c.Args) == 0 || f.Params[0].Types&fn.Collection == 0 {
@@ -51,14 +51,14 @@ func (n normalizer) expression(e ast.Expr) ast.Expr {
 		if named, ok := arg.(*ast.CollectionRef); ok && i == 0 && f.Reads {
 			args[i] = literal(value.String(named.Collection.Name))
 		} else {
-			args[i] = ast.Transform(arg, n.expression)
+			args[i] = ast.Transform(arg, n.rewriteExpr)
 		}
 	}
 	c = &ast.Call{Pos: c.Pos, Name: f.Name, Args: args}
-	if placed := n.scanned(c); placed != nil && f.Name == "COLLECTION_COUNT" {
-		return n.count(&ast.For{Var: n.variable("row"), In: collectionRef(placed)})
+	if placed := n.scannedCollection(c); placed != nil && f.Name == "COLLECTION_COUNT" {
+		return n.count(&ast.For{Var: n.newVariable("row"), In: collectionRef(placed)})
 	} else if placed != nil {
-		return n.search(c)
+		return n.expandSearch(c)
 	}
 	if s, ok := args[0].(*ast.Subquery); ok && f.Name == "LENGTH" && n.touchesPlaced(s.Body.Ops...) {
 		last := len(s.Body.Ops) - 1
@@ -71,15 +71,15 @@ func (n normalizer) expression(e ast.Expr) ast.Expr {
 
 // count returns the number of rows of some operations, as an aggregate that regions can compute.
 func (n normalizer) count(ops ...ast.Operation) ast.Expr {
-	total := n.variable("count")
+	total := n.newVariable("count")
 	return call("FIRST", subquery(append(ops, &ast.Collect{CountInto: total}, returning(ref(total)))...))
 }
 
 // distanceField carries the distance that orders the results of NEAR and WITHIN, if the query does not ask for it.
 const distanceField = "$regionalDistance"
 
-// search writes out the order and the limit of a geo or fulltext function, so that they also apply across regions.
-func (n normalizer) search(c *ast.Call) ast.Expr {
+// expandSearch writes out the order and the limit of a geo or fulltext function, so that they also apply across regions.
+func (n normalizer) expandSearch(c *ast.Call) ast.Expr {
 	const limitAt, distanceAt, nearLimit = 3, 4, 100
 	argument := func(i int) (value.Value, bool) {
 		if i >= len(c.Args) {
@@ -87,7 +87,7 @@ func (n normalizer) search(c *ast.Call) ast.Expr {
 		}
 		return n.constant(c.Args[i])
 	}
-	row, order := n.variable("found"), "_key"
+	row, order := n.newVariable("found"), "_key"
 	result := ref(row)
 	limit, known := argument(limitAt)
 	limited := c.Name == "NEAR" || c.Name == "FULLTEXT" && (!known || operator.ToBool(limit))
@@ -99,7 +99,7 @@ func (n normalizer) search(c *ast.Call) ast.Expr {
 	}
 	if c.Name == "NEAR" || c.Name == "WITHIN" {
 		name, known := argument(distanceAt)
-		if order = name.Str(); !known || strings.HasPrefix(order, "_") || order != "" && order == n.scanned(c).Placement.Field() {
+		if order = name.Str(); !known || strings.HasPrefix(order, "_") || order != "" && order == n.scannedCollection(c).Placement.Field() {
 			return n.unsupported(c)
 		}
 		if order == "" {
@@ -120,12 +120,12 @@ func (n normalizer) unsupported(c *ast.Call) ast.Expr {
 	if n.Confined {
 		n.cutErr = refuse("region %s cannot run the whole query, so %s() %s", n.Regions[0].Name, c.Name, needs)
 	} else {
-		n.fail(refuse("%s() over regions %s; or %s", c.Name, needs, useHeader))
+		n.fail(refuse("%s() over regions %s; or %s", c.Name, needs, regionHeaderHint))
 	}
 	return c
 }
 
-func (n normalizer) operations(in []ast.Operation) (out []ast.Operation) {
+func (n normalizer) rewriteOperations(in []ast.Operation) (out []ast.Operation) {
 	looped := false
 	for _, o := range in {
 		switch o := o.(type) {

@@ -18,7 +18,7 @@ type locator struct {
 	row      *ast.Variable // a loop's row in the same region; nil for a document with a constant key
 	field    string
 	shards   int  // 0 if the value names the region; otherwise its hash chooses among so many shards
-	optional bool // of a call of DOCUMENT, which may find nothing
+	optional bool // the row comes from a call of DOCUMENT, which may find nothing
 }
 
 func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
@@ -68,7 +68,7 @@ func (a *analysis) colocated(loop *ast.For, following []ast.Operation) bool {
 	ties := func(own, other locator) bool {
 		return own.row == loop.Var && !own.optional && own.shards == other.shards && a.position[other.row] < a.position[loop.Var]
 	}
-	for _, o := range whileRowwise(following) {
+	for _, o := range rowwisePrefix(following) {
 		filter, ok := o.(*ast.Filter)
 		if !ok {
 			continue
@@ -92,9 +92,9 @@ type conditionFolder struct {
 	row    *ast.Variable // the assumption holds only for this one; nil for all
 }
 
-func truth(b bool) ast.Expr { return literal(value.Bool(b)) }
+func boolLiteral(b bool) ast.Expr { return literal(value.Bool(b)) }
 
-func isTruth(e ast.Expr, want bool) bool {
+func isLiteralWithTruth(e ast.Expr, want bool) bool {
 	l, ok := e.(*ast.Literal)
 	return ok && operator.ToBool(l.Value) == want
 }
@@ -106,13 +106,13 @@ func (f conditionFolder) fold(cond ast.Expr) ast.Expr {
 		if x.Op == ast.OpNot {
 			inner := f.fold(x.X)
 			if _, decided := inner.(*ast.Literal); decided {
-				return truth(isTruth(inner, false))
+				return boolLiteral(isLiteralWithTruth(inner, false))
 			}
 			return &ast.Unary{Op: ast.OpNot, X: inner}
 		}
 	case *ast.Call:
-		if len(x.Args) == 2 && (x.Name == "STARTS_WITH" || x.Name == "LIKE") && f.foreignPrefix(x.Args[0], x.Args[1]) {
-			return truth(false)
+		if len(x.Args) == 2 && (x.Name == "STARTS_WITH" || x.Name == "LIKE") && f.hasForeignPrefix(x.Args[0], x.Args[1]) {
+			return boolLiteral(false)
 		}
 	case *ast.Binary:
 		switch x.Op {
@@ -121,7 +121,7 @@ func (f conditionFolder) fold(cond ast.Expr) ast.Expr {
 		case ast.OpIn, ast.OpNotIn:
 			return f.foldList(x)
 		}
-		return cmp.Or(f.decide(x.L, x.Op, x.R), f.decide(x.R, x.Op.Turned(), x.L), cond)
+		return cmp.Or(f.foldComparison(x.L, x.Op, x.R), f.foldComparison(x.R, x.Op.Turned(), x.L), cond)
 	}
 	return cond
 }
@@ -129,18 +129,18 @@ func (f conditionFolder) fold(cond ast.Expr) ast.Expr {
 func (f conditionFolder) foldLogic(x *ast.Binary) ast.Expr {
 	l, r, decisive := f.fold(x.L), f.fold(x.R), x.Op == ast.OpOr
 	switch {
-	case isTruth(l, decisive) || isTruth(r, decisive):
-		return truth(decisive)
-	case isTruth(l, !decisive):
+	case isLiteralWithTruth(l, decisive) || isLiteralWithTruth(r, decisive):
+		return boolLiteral(decisive)
+	case isLiteralWithTruth(l, !decisive):
 		return r
-	case isTruth(r, !decisive):
+	case isLiteralWithTruth(r, !decisive):
 		return l
 	}
 	return &ast.Binary{Op: x.Op, L: l, R: r}
 }
 
 func (f conditionFolder) foldList(x *ast.Binary) ast.Expr {
-	l, ok := f.assumed(x.L)
+	l, ok := f.assumedLocator(x.L)
 	if !ok {
 		return x
 	}
@@ -148,14 +148,14 @@ func (f conditionFolder) foldList(x *ast.Binary) ast.Expr {
 	if !ok {
 		return x
 	}
-	if items = slices.DeleteFunc(items, func(item ast.Expr) bool { return f.foreign(l, item) }); len(items) == 0 {
-		return truth(x.Op == ast.OpNotIn)
+	if items = slices.DeleteFunc(items, func(item ast.Expr) bool { return f.isForeignValue(l, item) }); len(items) == 0 {
+		return boolLiteral(x.Op == ast.OpNotIn)
 	}
-	return &ast.Binary{Op: x.Op, L: x.L, R: f.narrowed(x.R, items)}
+	return &ast.Binary{Op: x.Op, L: x.L, R: f.narrowList(x.R, items)}
 }
 
-// narrowed returns list reduced to items. A list that is computed elsewhere stays whole, because its variables may be out of scope here.
-func (f conditionFolder) narrowed(list ast.Expr, items []ast.Expr) ast.Expr {
+// narrowList returns list reduced to items. A list that is computed elsewhere stays whole, because its variables may be out of scope here.
+func (f conditionFolder) narrowList(list ast.Expr, items []ast.Expr) ast.Expr {
 	values := make([]value.Value, len(items))
 	for i, item := range items {
 		l, ok := item.(*ast.Literal)
@@ -172,47 +172,48 @@ func (f conditionFolder) narrowed(list ast.Expr, items []ast.Expr) ast.Expr {
 	return literal(value.OwnItems(values))
 }
 
-// decide returns the result of a comparison with a value of another region, or nil.
-func (f conditionFolder) decide(field ast.Expr, op ast.Op, other ast.Expr) ast.Expr {
-	l, ok := f.assumed(field)
+// foldComparison returns the result of a comparison with a value of another region, or nil. Op.Turned mirrors a comparison
+// operator, and is 0 for other operators.
+func (f conditionFolder) foldComparison(field ast.Expr, op ast.Op, other ast.Expr) ast.Expr {
+	l, ok := f.assumedLocator(field)
 	switch {
 	case !ok:
-	case (op == ast.OpEqual || op == ast.OpNotEqual) && f.foreign(l, other):
-		return truth(op == ast.OpNotEqual)
-	case (op == ast.OpLike || op == ast.OpNotLike) && f.foreignPrefix(field, other):
-		return truth(op == ast.OpNotLike)
-	case op.Turned() != 0 && l.field == "_key" && f.foreignPrefix(field, other): // the prefixes alone order the keys
+	case (op == ast.OpEqual || op == ast.OpNotEqual) && f.isForeignValue(l, other):
+		return boolLiteral(op == ast.OpNotEqual)
+	case (op == ast.OpLike || op == ast.OpNotLike) && f.hasForeignPrefix(field, other):
+		return boolLiteral(op == ast.OpNotLike)
+	case op.Turned() != 0 && l.field == "_key" && f.hasForeignPrefix(field, other): // the prefixes alone order the keys
 		v, _ := f.constant(other)
 		return literal(operator.Binary(&fn.Context{}, op, value.String(f.region+":"), v))
 	}
 	return nil
 }
 
-// assumed returns the locator of a row that is assumed to be in the region.
-func (f conditionFolder) assumed(e ast.Expr) (locator, bool) {
+// assumedLocator returns the locator of a row that is assumed to be in the region.
+func (f conditionFolder) assumedLocator(e ast.Expr) (locator, bool) {
 	l, ok := f.locatorOf(e)
 	return l, ok && !l.optional && (f.row == nil || l.row == f.row)
 }
 
-// foreign reports whether e is a constant that the field l cannot have in this region.
-func (f conditionFolder) foreign(l locator, e ast.Expr) bool {
+// isForeignValue reports whether e is a constant that the field l cannot have in this region.
+func (f conditionFolder) isForeignValue(l locator, e ast.Expr) bool {
 	v, known := f.constant(e)
 	return known && l.regionOf(v) != f.region
 }
 
-// foreignPrefix reports whether field is a locator, and text begins with the name of another region and a colon.
-func (f conditionFolder) foreignPrefix(field, text ast.Expr) bool {
-	l, ok := f.assumed(field)
+// hasForeignPrefix reports whether field is a locator, and text begins with the name of another region and a colon.
+func (f conditionFolder) hasForeignPrefix(field, text ast.Expr) bool {
+	l, ok := f.assumedLocator(field)
 	v, _ := f.constant(text)
 	name, _, found := strings.Cut(v.Str(), ":")
 	return ok && l.shards == 0 && found && name != f.region && region.CheckName(name) == nil
 }
 
-// rejects reports whether an operation is a filter that no row of the region passes.
-func (f conditionFolder) rejects(o ast.Operation) bool {
+// rejectsAllRows reports whether an operation is a filter that no row of the region passes.
+func (f conditionFolder) rejectsAllRows(o ast.Operation) bool {
 	filter, rejected := o.(*ast.Filter)
 	if rejected {
-		f.eachBinding(filter.Cond, func() { rejected = rejected && isTruth(f.fold(filter.Cond), false) })
+		f.eachBinding(filter.Cond, func() { rejected = rejected && isLiteralWithTruth(f.fold(filter.Cond), false) })
 	}
 	return rejected
 }

@@ -13,7 +13,7 @@ import (
 type pushdown struct {
 	*cutter
 	part     Part
-	ops      []ast.Operation // that run in the regions
+	ops      []ast.Operation // the operations that run in the regions
 	driver   int             // the index in ops of the loop that gives each region its own rows
 	regional ast.Set         // the variables that ops declare
 	order    []ast.SortKey   // of the rows after ops
@@ -25,20 +25,20 @@ type pushdown struct {
 // cutLoop moves as many operations as it can into a regional part, and returns what the final part does instead. ops[first] is the first
 // one that reads a placed collection. Reads that cannot move stay in the result, for which Cut then refuses the query.
 func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Operation {
-	p := &pushdown{cutter: c, regional: ast.Set{}, row: c.variable("row"), columnAt: map[string]int{}}
+	p := &pushdown{cutter: c, regional: ast.Set{}, row: c.newVariable("row"), columnAt: map[string]int{}}
 	for _, o := range ops[:first] {
-		if !rowwise(o) && !is[*ast.Limit](o) || !p.bound(o) || !c.sameEverywhere(o) {
+		if !rowwise(o) && !is[*ast.Limit](o) || !p.hasVariables(o) || !c.sameEverywhere(o) {
 			return ops
 		}
 		p.push(o)
 	}
-	if !p.drives(ops[first]) {
+	if !p.isDrivingLoop(ops[first]) {
 		return ops
 	}
 	p.driver = len(p.ops)
 	p.push(ops[first])
 	rest := p.pushRowwise(ops[first+1:])
-	if collect, ok := rest[0].(*ast.Collect); ok && p.computable(collect) && hasPhases(collect) {
+	if collect, ok := rest[0].(*ast.Collect); ok && p.computable(collect) && isDecomposable(collect) {
 		rest = append([]ast.Operation{p.pushAggregates(collect)}, rest[1:]...)
 	} else {
 		rest = p.project(p.pushLimit(rest, fullCount))
@@ -51,8 +51,8 @@ func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Op
 	return append([]ast.Operation{&ast.For{Var: p.row, In: call(fn.Gather, literal(value.Int(int64(len(c.parts)-1))))}}, rest...)
 }
 
-// bound reports whether a region has the variables of an operation.
-func (p *pushdown) bound(o ast.Operation) bool {
+// hasVariables reports whether a region has the variables of an operation.
+func (p *pushdown) hasVariables(o ast.Operation) bool {
 	for v := range uses(o) {
 		if !p.regional.Has(v) && !p.portable.Has(v) {
 			return false
@@ -63,13 +63,13 @@ func (p *pushdown) bound(o ast.Operation) bool {
 
 // computable reports whether a region can evaluate the expressions of an operation.
 func (p *pushdown) computable(o ast.Operation) bool {
-	ok := p.bound(o)
+	ok := p.hasVariables(o)
 	ast.Expressions(o, func(e ast.Expr) { ok = ok && p.staysInRegion(returning(e)) })
 	return ok
 }
 
-// drives reports whether each row of a loop comes from exactly one region.
-func (p *pushdown) drives(o ast.Operation) bool {
+// isDrivingLoop reports whether each row of a loop comes from exactly one region.
+func (p *pushdown) isDrivingLoop(o ast.Operation) bool {
 	if !p.computable(o) || !repeatable(o) {
 		return false
 	}
@@ -86,7 +86,7 @@ func (p *pushdown) push(o ast.Operation) {
 		keys := slices.Clone(x.Keys)
 		for i, k := range keys { // a computed key goes into a variable, so that it is not evaluated again for the merge
 			if _, constant := p.constant(k.Expr); !constant && rootOf(k.Expr) == nil {
-				stored := p.variable("key")
+				stored := p.newVariable("key")
 				p.push(&ast.Let{Var: stored, Expr: k.Expr})
 				keys[i].Expr = ref(stored)
 			}
@@ -109,11 +109,11 @@ func (p *pushdown) push(o ast.Operation) {
 // part can evaluate does not hold up the later ones, which may prune regions.
 func (p *pushdown) pushRowwise(ops []ast.Operation) (rest []ast.Operation) {
 	for i, o := range ops {
-		fits := p.computable(o) && p.loopStays(o, ops[i+1:])
+		fits := p.computable(o) && p.loopStaysInRegion(o, ops[i+1:])
 		switch {
 		case fits && rowwise(o) && (len(rest) == 0 || cannotFail(o)):
 			p.push(o)
-		case fits && len(rest) == 0 && p.groupsWithinRegion(o) && anyExpr(ops[i+1:], p.readsRows):
+		case fits && len(rest) == 0 && p.groupsWithinRegion(o) && anyExpr(ops[i+1:], p.readsPlaced):
 			p.push(o)
 		case is[*ast.Filter](o) || is[*ast.Let](o):
 			rest = append(rest, o)
@@ -136,8 +136,8 @@ func cannotFail(o ast.Operation) bool {
 	return safe
 }
 
-// readsRows reports whether an expression may itself read a placed collection.
-func (p *pushdown) readsRows(e ast.Expr) bool {
+// readsPlaced reports whether an expression may itself read a placed collection.
+func (p *pushdown) readsPlaced(e ast.Expr) bool {
 	switch x := e.(type) {
 	case *ast.Call:
 		return x.Name == "DOCUMENT" && (len(x.Args) == 1 || p.lookupOf(x) != nil)
@@ -156,8 +156,8 @@ func (p *pushdown) groupsWithinRegion(o ast.Operation) bool {
 	})
 }
 
-// hasPhases reports whether a COLLECT can be split into partial aggregation and a merge.
-func hasPhases(o *ast.Collect) bool {
+// isDecomposable reports whether a COLLECT can be split into partial aggregation and a merge.
+func isDecomposable(o *ast.Collect) bool {
 	return o.Into == nil && !slices.ContainsFunc(o.Aggregates, func(a ast.Aggregate) bool {
 		_, ok := fn.LookupAggregate(fn.PartialPrefix + a.Func)
 		return !ok
@@ -216,7 +216,7 @@ func (p *pushdown) packJoin(rest []ast.Operation) []ast.Operation {
 	if p.regional = outer; !p.touchesPlaced(rest[:n]...) {
 		return rest
 	}
-	needed, joined := uses(rest[n:]...), p.variable("joined")
+	needed, joined := uses(rest[n:]...), p.newVariable("joined")
 	declared = slices.DeleteFunc(declared, func(v *ast.Variable) bool { return !needed.Has(v) })
 	packed := []ast.Operation{&ast.For{Var: joined, In: subquery(append(rest[:n:n], returning(arrayOf(declared)))...)}}
 	for i, v := range declared {
@@ -236,7 +236,7 @@ func (p *pushdown) project(rest []ast.Operation) []ast.Operation {
 		distinct, rest = r.Distinct, []ast.Operation{&ast.Return{Distinct: r.Distinct, Expr: p.column(r.Expr)}}
 	}
 	rest = ast.TransformAll(rest, func(e ast.Expr) ast.Expr {
-		if p.regional.Has(rootOf(e)) || p.readsRows(e) && !ast.Uses(e).Within(p.portable) && p.computable(returning(e)) && repeatable(returning(e)) {
+		if p.regional.Has(rootOf(e)) || p.readsPlaced(e) && !ast.Uses(e).Within(p.portable) && p.computable(returning(e)) && repeatable(returning(e)) {
 			return p.column(e)
 		}
 		return nil

@@ -15,7 +15,7 @@ import (
 func (p *pushdown) addRequests() {
 	for _, r := range p.Regions {
 		f := conditionFolder{analysis: p.analysis, region: r.Name}
-		if p.err != nil || p.startsElsewhere(r.Name) || slices.ContainsFunc(p.ops, f.rejects) || slices.ContainsFunc(p.ops, f.lacksCollection) {
+		if p.err != nil || p.startsElsewhere(r.Name) || slices.ContainsFunc(p.ops, f.rejectsAllRows) || slices.ContainsFunc(p.ops, f.lacksCollection) {
 			continue
 		}
 		ops, empty := p.narrowLists(f)
@@ -24,7 +24,7 @@ func (p *pushdown) addRequests() {
 		}
 		ops = p.withPrelude(ast.TransformAll(rewriteBlocks(ops, f.specialize), p.narrowParameter))
 		if owner := p.leakedKeyRegion(r.Name, ops...); owner != "" {
-			p.fail(refuse("the query would send a key of region %s to region %s: compare the key with _key or the placing field in a FILTER, or %s", owner, r.Name, useHeader))
+			p.fail(refuse("the query would send a key of region %s to region %s: compare the key with _key or the placing field in a FILTER, or %s", owner, r.Name, regionHeaderHint))
 		}
 		p.part.Requests = append(p.part.Requests, render(r.Name, ops, p.bind))
 	}
@@ -57,19 +57,19 @@ func (p *pushdown) narrowLists(f conditionFolder) (ops []ast.Operation, empty bo
 		if !ok {
 			continue
 		}
-		following := whileRowwise(ops[i+1:])
+		following := rowwisePrefix(ops[i+1:])
 		feedsDriver := i < p.driver && p.driver <= i+len(following)
 		filters := slices.DeleteFunc(slices.Clone(following), func(o ast.Operation) bool {
 			filter, ok := o.(*ast.Filter)
 			return !ok || !slices.Contains(p.sources(filter.Cond), loop.Var)
 		})
 		items = slices.DeleteFunc(items, func(item ast.Expr) (rejected bool) {
-			p.assume(loop.Var, item, func() {
-				rejected = slices.ContainsFunc(filters, f.rejects) || feedsDriver && p.startsElsewhere(f.region)
+			p.withBinding(loop.Var, item, func() {
+				rejected = slices.ContainsFunc(filters, f.rejectsAllRows) || feedsDriver && p.startsElsewhere(f.region)
 			})
 			return rejected
 		})
-		ops[i], empty = &ast.For{Var: loop.Var, In: f.narrowed(loop.In, items)}, empty || len(items) == 0
+		ops[i], empty = &ast.For{Var: loop.Var, In: f.narrowList(loop.In, items)}, empty || len(items) == 0
 	}
 	return ops, empty
 }
@@ -85,11 +85,11 @@ func (f conditionFolder) specialize(in []ast.Operation) []ast.Operation {
 		}
 	}
 	for start := 0; start < len(out); start++ { // the other conditions next to a false one are about other regions
-		run := whileRowwise(out[start:])
-		rejected := slices.ContainsFunc(run, f.rejects)
+		run := rowwisePrefix(out[start:])
+		rejected := slices.ContainsFunc(run, f.rejectsAllRows)
 		for i, o := range run {
 			if rejected && is[*ast.Filter](o) {
-				run[i] = &ast.Filter{Cond: truth(false)}
+				run[i] = &ast.Filter{Cond: boolLiteral(false)}
 			}
 		}
 		start += len(run)

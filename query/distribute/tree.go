@@ -83,8 +83,8 @@ func rowwise(o ast.Operation) bool {
 	return false
 }
 
-// whileRowwise returns the leading operations that are rowwise.
-func whileRowwise(ops []ast.Operation) []ast.Operation {
+// rowwisePrefix returns the leading operations that are rowwise.
+func rowwisePrefix(ops []ast.Operation) []ast.Operation {
 	for i, o := range ops {
 		if !rowwise(o) {
 			return ops[:i]

@@ -42,8 +42,8 @@ func (t *task) eachDocument(c *rows.Collection, visit func(doc *rows.Row) bool) 
 	return err
 }
 
-// matching returns the sorted keys of the documents whose field matches. A limit of 0 returns all.
-func (t *task) matching(c *rows.Collection, field value.Path, matches func(v value.Value) bool, limit int) (out []string, err error) {
+// scanMatchingKeys returns the sorted keys of the documents whose field matches. A limit of 0 returns all.
+func (t *task) scanMatchingKeys(c *rows.Collection, field value.Path, matches func(v value.Value) bool, limit int) (out []string, err error) {
 	extract := value.NewExtractor(field)
 	err = t.eachDocument(c, func(doc *rows.Row) bool {
 		if matches(extract.Extract(doc.Text, nil)[0]) {
@@ -55,7 +55,7 @@ func (t *task) matching(c *rows.Collection, field value.Path, matches func(v val
 	return out, err
 }
 
-// byDistance yields documents by distance from a full scan. It stands in for nearest while the index is being built.
+// byDistance yields documents by distance from a full scan. It replaces the nearest-neighbour search while the index is being built.
 type byDistance struct {
 	x     *index
 	found []keyDistance

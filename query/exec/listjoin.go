@@ -18,7 +18,7 @@ type listTable struct {
 	array   value.Value      // the array of the last call of find
 	items   []value.Value    // its elements, kept because an array of a document is parsed at each call of Items
 	first   map[string]int32 // by key, the position of its first element, counted from 1
-	after   []int32          // by element, the position of the next one with its key, or 0
+	next    []int32          // by element, the position of the next one with its key, or 0
 	matches []value.Value
 	encoded []byte
 	held    int64 // bytes of the hash table that are charged to the query
@@ -30,7 +30,7 @@ func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
 	h.array = array // so that the next value.Identical only has to compare pointers
 	if changed {
 		h.t.shrink(h.held)
-		h.items, h.first, h.after, h.held = array.Items(), nil, nil, 0
+		h.items, h.first, h.next, h.held = array.Items(), nil, nil, 0
 	}
 	items := h.items
 	if len(items) == 0 || h.t.step() != nil {
@@ -50,7 +50,7 @@ func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
 		h.build()
 	}
 	h.encoded = value.AppendKey(h.encoded[:0], probe)
-	for at := h.first[string(h.encoded)]; at > 0; at = h.after[at-1] {
+	for at := h.first[string(h.encoded)]; at > 0; at = h.next[at-1] {
 		h.matches = append(h.matches, items[at-1])
 	}
 	return h.matches
@@ -58,11 +58,11 @@ func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
 
 // build hashes the array. If an error stops the work, the task records that error.
 func (h *listTable) build() {
-	h.first, h.after = map[string]int32{}, make([]int32, len(h.items))
+	h.first, h.next = map[string]int32{}, make([]int32, len(h.items))
 	for i, item := range slices.Backward(h.items) {
 		h.encoded = value.AppendKey(h.encoded[:0], h.keyOf(item))
 		bytes := int64(4)
-		if h.after[i] = h.first[string(h.encoded)]; h.after[i] == 0 {
+		if h.next[i] = h.first[string(h.encoded)]; h.next[i] == 0 {
 			bytes += int64(len(h.encoded) + seenBytes)
 		}
 		h.first[string(h.encoded)] = int32(i + 1)

@@ -42,7 +42,7 @@ func (s *remoteStep) open(t *task, f *frame) (source, error) {
 
 // remoteRows emits a copy of the one input row (seed) for each row that the regions send (items).
 type remoteRows struct {
-	drawing
+	drawing        // reads the input rows from the step below
 	s              *remoteStep
 	t              *task
 	out            builder
@@ -87,25 +87,25 @@ func checkKeyRegion(here string, c *rows.Collection, key string) error {
 		return nil
 	}
 	if there, err := c.Placement.RegionOfKey(key); err == nil && there != here {
-		return leavesRegion(here, c)
+		return crossRegionError(here, c)
 	}
 	return nil
 }
 
-// checkEdgeRegion refuses to look for edges of a vertex that the placement puts into another region. mark is 'o' for outbound, 'i' for inbound.
-func checkEdgeRegion(here string, c *rows.Collection, mark byte, vertex string) error {
+// checkEdgeRegion refuses to look for edges of a vertex that the placement puts into another region. direction is 'o' for outbound, 'i' for inbound.
+func checkEdgeRegion(here string, c *rows.Collection, direction byte, vertex string) error {
 	if here == "" || c.Placement == nil {
 		return nil
 	}
-	if field := c.Placement.Field(); mark == 'o' && field == "_from" || mark == 'i' && field == "_to" {
+	if field := c.Placement.Field(); direction == 'o' && field == "_from" || direction == 'i' && field == "_to" {
 		if there, err := c.Placement.RegionOfValue(value.String(vertex)); err == nil && there != here {
-			return leavesRegion(here, c)
+			return crossRegionError(here, c)
 		}
 	}
 	return nil
 }
 
-func leavesRegion(here string, c *rows.Collection) error {
+func crossRegionError(here string, c *rows.Collection) error {
 	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + here + " to rows of " + c.Name +
 		" in another region, and regions cannot be joined: return the reference, and read its target with a second query"}
 }

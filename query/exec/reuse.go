@@ -82,11 +82,10 @@ func returnsDocuments(p *plan.Plan) bool {
 	return once && ok && returned.Var == index.Fetch.Out
 }
 
-// reserve grows the text once for the next documents of the block, where appending would copy it many times.
-// most limits the rows and room the bytes, as in Next.
-func (r *Run) reserve(to *Text, most, room int) {
+// reserve grows the text once for the next documents of the block, where appending would copy it many times. The limits are those of Next.
+func (r *Run) reserve(to *Text, maxRows, maxBytes int) {
 	n, bytes := 0, 0
-	for ; n < most && r.at+n < r.block.n && (room <= 0 || len(to.JSON)+bytes < room); n++ {
+	for ; n < maxRows && r.at+n < r.block.n && (maxBytes <= 0 || len(to.JSON)+bytes < maxBytes); n++ {
 		bytes += r.program.main.result(&r.t.env, r.block.row(r.at+n)).TextLen() + len(",")
 	}
 	to.JSON, to.Ends = slices.Grow(to.JSON, bytes), slices.Grow(to.Ends, n)

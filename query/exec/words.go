@@ -43,7 +43,7 @@ func (t *task) words(c *rows.Collection, x *rows.Index, query string, limit int)
 		return nil, &Error{Number: 1505, Code: "query-fulltext", Text: err.Error()}
 	}
 	if isBuilding(c, x) {
-		return t.matching(c, x.Fields[0].Path, q.Match, limit)
+		return t.scanMatchingKeys(c, x.Fields[0].Path, q.Match, limit)
 	}
 	extract := value.NewExtractor(x.Fields[0].Path)
 	list, err := q.Select(text.Index{

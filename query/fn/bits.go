@@ -9,8 +9,8 @@ import (
 
 const bitsDoc = " Numbers with bits are whole ones from 0 to 4294967295, and positions go from 0 to 31; others give null and a warning."
 
-// onBits declares a function of integers. Its first argument is the bit pattern, and limits holds the maximum of each further argument.
-func onBits(name, doc, query, result string, returns Types, others []Param, limits []uint64, f func(n uint64, a []uint64) value.Value) Function {
+// bitFunction declares a function of integers. Its first argument is the bit pattern, and limits holds the maximum of each further argument.
+func bitFunction(name, doc, query, result string, returns Types, others []Param, limits []uint64, f func(n uint64, a []uint64) value.Value) Function {
 	return Function{
 		Name: name, Family: "numeric", Deterministic: true, Cost: 3, Returns: returns | Null,
 		Params: append([]Param{one("number", Number)}, others...), Doc: doc + bitsDoc, Examples: []Example{{query, result}},
@@ -28,19 +28,19 @@ func onBits(name, doc, query, result string, returns Types, others []Param, limi
 	}
 }
 
-// lowest keeps the lowest count bits.
-func lowest(n, count uint64) value.Value { return value.Int(int64(n & (1<<count - 1))) }
+// lowBits keeps the lowest count bits.
+func lowBits(n, count uint64) value.Value { return value.Int(int64(n & (1<<count - 1))) }
 
 var bitFunctions = []Function{
-	onBits("BIT_NEGATE", "Turns the lowest bits round, as many as are given, and drops the others.", `RETURN BIT_NEGATE(5, 4)`, `[10]`, Number,
-		[]Param{one("bits", Number)}, []uint64{32}, func(n uint64, a []uint64) value.Value { return lowest(^n, a[0]) }),
-	onBits("BIT_SHIFT_LEFT", "Moves the bits up and keeps the lowest, as many as are given.", `RETURN BIT_SHIFT_LEFT(5, 2, 4)`, `[4]`, Number,
-		[]Param{one("shift", Number), one("bits", Number)}, []uint64{32, 32}, func(n uint64, a []uint64) value.Value { return lowest(n<<a[0], a[1]) }),
-	onBits("BIT_SHIFT_RIGHT", "Moves the bits down and keeps the lowest, as many as are given.", `RETURN BIT_SHIFT_RIGHT(20, 2, 8)`, `[5]`, Number,
-		[]Param{one("shift", Number), one("bits", Number)}, []uint64{32, 32}, func(n uint64, a []uint64) value.Value { return lowest(n>>a[0], a[1]) }),
-	onBits("BIT_TEST", "Tells whether the bit at a position is 1.", `RETURN [BIT_TEST(4, 2), BIT_TEST(4, 1)]`, `[[true, false]]`, Bool,
+	bitFunction("BIT_NEGATE", "Turns the lowest bits round, as many as are given, and drops the others.", `RETURN BIT_NEGATE(5, 4)`, `[10]`, Number,
+		[]Param{one("bits", Number)}, []uint64{32}, func(n uint64, a []uint64) value.Value { return lowBits(^n, a[0]) }),
+	bitFunction("BIT_SHIFT_LEFT", "Moves the bits up and keeps the lowest, as many as are given.", `RETURN BIT_SHIFT_LEFT(5, 2, 4)`, `[4]`, Number,
+		[]Param{one("shift", Number), one("bits", Number)}, []uint64{32, 32}, func(n uint64, a []uint64) value.Value { return lowBits(n<<a[0], a[1]) }),
+	bitFunction("BIT_SHIFT_RIGHT", "Moves the bits down and keeps the lowest, as many as are given.", `RETURN BIT_SHIFT_RIGHT(20, 2, 8)`, `[5]`, Number,
+		[]Param{one("shift", Number), one("bits", Number)}, []uint64{32, 32}, func(n uint64, a []uint64) value.Value { return lowBits(n>>a[0], a[1]) }),
+	bitFunction("BIT_TEST", "Tells whether the bit at a position is 1.", `RETURN [BIT_TEST(4, 2), BIT_TEST(4, 1)]`, `[[true, false]]`, Bool,
 		[]Param{one("position", Number)}, []uint64{31}, func(n uint64, a []uint64) value.Value { return value.Bool(n>>a[0]&1 == 1) }),
-	onBits("BIT_TO_STRING", "Writes the lowest bits, as many as are given, as text.", `RETURN BIT_TO_STRING(5, 8)`, `["00000101"]`, Text,
+	bitFunction("BIT_TO_STRING", "Writes the lowest bits, as many as are given, as text.", `RETURN BIT_TO_STRING(5, 8)`, `["00000101"]`, Text,
 		[]Param{one("bits", Number)}, []uint64{32}, func(n uint64, a []uint64) value.Value {
 			digits := make([]byte, a[0])
 			for i := range digits {
@@ -48,7 +48,7 @@ var bitFunctions = []Function{
 			}
 			return value.String(string(digits))
 		}),
-	onBits("BIT_DECONSTRUCT", "Lists the positions of the bits that are 1.", `RETURN BIT_DECONSTRUCT(10)`, `[[1, 3]]`, List, nil, nil, func(n uint64, _ []uint64) value.Value {
+	bitFunction("BIT_DECONSTRUCT", "Lists the positions of the bits that are 1.", `RETURN BIT_DECONSTRUCT(10)`, `[[1, 3]]`, List, nil, nil, func(n uint64, _ []uint64) value.Value {
 		out := make([]value.Value, 0, binary.OnesCount64(n))
 		for ; n != 0; n &= n - 1 {
 			out = append(out, value.Int(int64(binary.TrailingZeros64(n))))

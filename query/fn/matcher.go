@@ -23,14 +23,14 @@ type matcher struct {
 	failed  bool // the query has ended, so the matches are incomplete
 }
 
-// newMatcher starts a search. The caller needs at most wanted matches, or all of them if wanted is negative.
-func newMatcher(re *regexp.Regexp, text string, wanted int) matcher {
+// newMatcher starts a search for at most maxMatches matches, or all of them if maxMatches is negative.
+func newMatcher(re *regexp.Regexp, text string, maxMatches int) matcher {
 	n := max(1, matchBatchBytes/matchBytes(re))
-	if wanted >= 0 {
-		n = min(n, wanted)
+	if maxMatches >= 0 {
+		n = min(n, maxMatches)
 	}
 	batch := re.FindAllStringSubmatchIndex(text, n)
-	return matcher{re: re, text: text, batch: batch, more: len(batch) == n && n != wanted}
+	return matcher{re: re, text: text, batch: batch, more: len(batch) == n && n != maxMatches}
 }
 
 // matchBytes is the size of one match: a slice with two offsets for the match and for each group.

@@ -25,7 +25,8 @@ const (
 	MergePrefix   = "merge "
 )
 
-// portable is an accumulator whose state can be sent to another location.
+// portable is an accumulator whose state can be sent to another location. Its implementations here include extreme (MIN, MAX),
+// edge (FIRST, LAST), adder (sums, averages) and spread (variances).
 type portable interface {
 	Accumulator
 	state() value.Value

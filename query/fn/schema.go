@@ -54,7 +54,7 @@ func evalSchemaValidate(c *Context, a []value.Value) value.Value {
 	if a[0].Kind() != value.KindObject {
 		return c.badType("SCHEMA_VALIDATE")
 	}
-	checked := c.ruleOf(a[1])
+	checked := c.compileSchemaRule(a[1])
 	if checked.err != nil {
 		c.warn(WarnSchema, "invalid schema in call to function 'SCHEMA_VALIDATE()': %v", checked.err)
 		return value.Null()
@@ -70,7 +70,7 @@ func evalSchemaValidate(c *Context, a []value.Value) value.Value {
 	return value.Object(out...)
 }
 
-func (c *Context) ruleOf(schema value.Value) *checkedRule {
+func (c *Context) compileSchemaRule(schema value.Value) *checkedRule {
 	if c != nil && c.rule.set && value.Identical(c.rule.schema, schema) {
 		return &c.rule
 	}

@@ -11,16 +11,16 @@ import (
 // Steps iterates over the numbers of a range.
 type Steps struct {
 	Left   uint64 // how many numbers remain
-	at     uint64 // the next number; an int64 unless natural is set
+	at     uint64 // the next number; an int64 unless unsigned is set
 	stride uint64 // 1, or -1 in two's complement
-	// natural means that neither end is negative, so the numbers may exceed an int64.
-	natural bool
+	// unsigned means that neither end is negative, so the numbers may exceed an int64.
+	unsigned bool
 }
 
 // StepsOf returns the range from..to, which descends if from is greater.
 func StepsOf(from, to value.Value) Steps {
 	first, last := fn.ToWhole(from), fn.ToWhole(to)
-	s := Steps{at: first.Bits(), stride: 1, natural: !first.Negative() && !last.Negative()}
+	s := Steps{at: first.Bits(), stride: 1, unsigned: !first.Negative() && !last.Negative()}
 	if first.Compare(last) > 0 {
 		s.stride = math.MaxUint64
 		first, last = last, first
@@ -37,7 +37,7 @@ func (s *Steps) Next() value.Value {
 	at := s.at
 	s.at += s.stride
 	s.Left--
-	if s.natural && at > math.MaxInt64 {
+	if s.unsigned && at > math.MaxInt64 {
 		return value.Uint(at)
 	}
 	return value.Int(int64(at))

@@ -113,11 +113,11 @@ func (d *dataflow) replace(list []Node, by map[*ast.Variable]ast.Expr) {
 // needed counts, for each variable, how many places read it, in a plan and the plans within it.
 func (d *dataflow) needed(p *Plan) map[*ast.Variable]int {
 	out := map[*ast.Variable]int{}
-	d.count(p, out)
+	d.countUses(p, out)
 	return out
 }
 
-func (d *dataflow) count(p *Plan, out map[*ast.Variable]int) {
+func (d *dataflow) countUses(p *Plan, out map[*ast.Variable]int) {
 	for _, n := range p.nodes {
 		eachExpr(n, func(e ast.Expr) {
 			ast.Walk(e, func(x ast.Expr) bool {
@@ -126,7 +126,7 @@ func (d *dataflow) count(p *Plan, out map[*ast.Variable]int) {
 					out[x.Var]++
 				case *ast.Subquery:
 					if d.inline[x] != nil {
-						d.count(d.inline[x], out)
+						d.countUses(d.inline[x], out)
 						return false
 					}
 				}
@@ -139,7 +139,7 @@ func (d *dataflow) count(p *Plan, out map[*ast.Variable]int) {
 			}
 		}
 		for _, sub := range plansOf(n) {
-			d.count(sub, out)
+			d.countUses(sub, out)
 		}
 	}
 }

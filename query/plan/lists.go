@@ -129,6 +129,7 @@ func pushFilter(sub *Plan, row *ast.Variable, cond ast.Expr) bool {
 }
 
 // onlyCompares reports whether a condition has the same result for values that DISTINCT treats as equal, such as [] and [null].
+// Op.Turned, the mirrored operator, is nonzero only for comparisons.
 func onlyCompares(cond ast.Expr) bool {
 	x, ok := cond.(*ast.Binary)
 	return ok && cheap(x.L) && cheap(x.R) && (x.Op.Turned() != 0 || x.Op == ast.OpIn && len(uses(x.R)) == 0)

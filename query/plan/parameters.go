@@ -47,13 +47,13 @@ func evaluate(e ast.Expr, parameter func(name string) (value.Value, bool)) (valu
 		x, ok := evaluate(e.X, parameter)
 		return value.Bool(!truth(x)), ok && e.Op == ast.OpNot
 	case *ast.Binary:
-		if e.Op.Turned() != 0 {
+		if e.Op.Turned() != 0 { // a comparison
 			l, left := evaluate(e.L, parameter)
 			r, right := evaluate(e.R, parameter)
 			return value.Bool(compares(l, e.Op, r)), left && right
 		}
 	case *ast.Call:
-		if silentCall(e) {
+		if callNeverWarns(e) {
 			if x, ok := evaluate(e.Args[0], parameter); ok {
 				return literalOf(fold(&ast.Call{Name: e.Name, Args: []ast.Expr{literal(x)}}))
 			}
@@ -62,8 +62,8 @@ func evaluate(e ast.Expr, parameter func(name string) (value.Value, bool)) (valu
 	return value.Null(), false
 }
 
-// silentCall reports whether a call takes any value without a warning.
-func silentCall(e *ast.Call) bool {
+// callNeverWarns reports whether a call takes any value without a warning.
+func callNeverWarns(e *ast.Call) bool {
 	switch e.Name {
 	case "IS_NULL", "IS_BOOL", "IS_NUMBER", "IS_STRING", "IS_ARRAY", "IS_OBJECT", "LENGTH", "COUNT":
 		return len(e.Args) == 1
@@ -84,7 +84,7 @@ func silent(e ast.Expr) bool {
 		case *ast.Binary:
 			ok = ok && (x.Op.Turned() != 0 || x.Op == ast.OpAnd || x.Op == ast.OpOr || x.Op == ast.OpIn)
 		case *ast.Call:
-			ok = ok && silentCall(x)
+			ok = ok && callNeverWarns(x)
 		default:
 			ok = false
 		}
@@ -104,7 +104,7 @@ func (s specializer) foldParameters(p *Plan) bool {
 		before, parts := len(s.whole.Assumptions), conjuncts(f.Cond)
 		for i, part := range parts {
 			if len(uses(part)) > 0 { // conjuncts without variables run once, before the loop, and need no plan of their own
-				parts[i] = s.condition(part)
+				parts[i] = s.simplifyCondition(part)
 			}
 		}
 		if len(s.whole.Assumptions) > before {
@@ -127,18 +127,18 @@ func (s specializer) parameter(name string) (value.Value, bool) {
 	return v, ok
 }
 
-// condition returns an expression with the same truth as e. Its value may differ.
-func (s specializer) condition(e ast.Expr) ast.Expr {
+// simplifyCondition returns an expression with the same truth as e. Its value may differ.
+func (s specializer) simplifyCondition(e ast.Expr) ast.Expr {
 	switch e := e.(type) {
 	case *ast.Literal:
 		return e
 	case *ast.Binary:
 		if e.Op == ast.OpAnd || e.Op == ast.OpOr {
-			return s.logical(e)
+			return s.simplifyLogical(e)
 		}
 	case *ast.Ternary:
-		if v, ok := literalOf(s.condition(e.Cond)); ok {
-			return s.condition(fold(&ast.Ternary{Pos: e.Pos, Cond: literal(v), Then: e.Then, Else: e.Else}))
+		if v, ok := literalOf(s.simplifyCondition(e.Cond)); ok {
+			return s.simplifyCondition(fold(&ast.Ternary{Pos: e.Pos, Cond: literal(v), Then: e.Then, Else: e.Else}))
 		}
 		return e
 	}
@@ -151,16 +151,16 @@ func (s specializer) condition(e ast.Expr) ast.Expr {
 	return &ast.Literal{Pos: e.At(), Value: value.Bool(truth(v))}
 }
 
-func (s specializer) logical(e *ast.Binary) ast.Expr {
+func (s specializer) simplifyLogical(e *ast.Binary) ast.Expr {
 	decisive := e.Op == ast.OpOr // the truth value that short-circuits the operator
-	left := s.condition(e.L)
+	left := s.simplifyCondition(e.L)
 	if v, ok := literalOf(left); ok {
 		if truth(v) == decisive {
 			return left
 		}
-		return s.condition(e.R)
+		return s.simplifyCondition(e.R)
 	}
-	right := s.condition(e.R)
+	right := s.simplifyCondition(e.R)
 	switch v, ok := literalOf(right); {
 	case ok && (truth(v) != decisive || s.mutant == "parameter-never-decides"):
 		return left

@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// document is the variable name by which a condition refers to the document.
-const document = "d"
+// documentVariable is the variable name by which a condition refers to the document.
+const documentVariable = "d"
 
 // Condition is a compiled condition over a document d and the caller's attributes, such as
 // "d.owner == @user".
@@ -55,7 +55,7 @@ func NewCondition(text string) (*Condition, error) {
 	if err := validateCondition(text, e); err != nil {
 		return nil, err
 	}
-	e, vars, err := resolve(text, e, []string{document})
+	e, vars, err := resolve(text, e, []string{documentVariable})
 	if err != nil {
 		return nil, err
 	}
@@ -66,11 +66,11 @@ func NewCondition(text string) (*Condition, error) {
 		}
 		return true
 	})
-	s := strict{document: vars[0]}
+	s := strictRewriter{document: vars[0]}
 	for _, conjunct := range conjuncts(e, nil) {
 		part := Part{Document: vars[0], Expr: conjunct, Fields: s.paths(conjunct)}
 		if hasFilter(conjunct) { // a query treats missing values in an expansion's filter differently
-			part.Expr = s.when(conjunct, true)
+			part.Expr = s.truthTest(conjunct, true)
 		}
 		part.Expr = ast.Rewrite(part.Expr, func(x ast.Expr) ast.Expr {
 			if p, ok := x.(*ast.Param); ok {
@@ -80,8 +80,8 @@ func NewCondition(text string) (*Condition, error) {
 		})
 		c.parts = append(c.parts, part)
 	}
-	s.typed = true // the parts need no type guards, because they may match more documents than the condition
-	return c, c.compile(vars[0], s.when(e, true))
+	s.checkTypes = true // the parts need no type guards, because they may match more documents than the condition
+	return c, c.compile(vars[0], s.truthTest(e, true))
 }
 
 // compile builds the test of an expression over a document.
@@ -136,7 +136,7 @@ type evaluation struct {
 // Condition returns the unbound condition.
 func (b *Bound) Condition() *Condition { return b.condition }
 
-func (b *Bound) begin() *evaluation {
+func (b *Bound) acquireEvaluation() *evaluation {
 	if t, ok := b.pool.Get().(*evaluation); ok {
 		*t.env.Failed = nil
 		return t
@@ -144,7 +144,7 @@ func (b *Bound) begin() *evaluation {
 	return &evaluation{env: newEnv(&b.condition.shape, b.attributes), row: make([]value.Value, len(b.condition.fields))}
 }
 
-func (b *Bound) end(t *evaluation) bool {
+func (b *Bound) evaluateAndRelease(t *evaluation) bool {
 	holds := b.condition.test(t.env, t.row) && *t.env.Failed == nil
 	clear(t.row) // the pool must not keep the document alive
 	b.pool.Put(t)
@@ -154,16 +154,16 @@ func (b *Bound) end(t *evaluation) bool {
 // Holds reports whether the condition is true of a document with its system attributes. It
 // returns false if the evaluation needs too much memory.
 func (b *Bound) Holds(doc value.Value) bool {
-	t := b.begin()
+	t := b.acquireEvaluation()
 	for i, path := range b.condition.fields {
 		t.row[i], _ = doc.At(path)
 	}
-	return b.end(t)
+	return b.evaluateAndRelease(t)
 }
 
 // HoldsOf is Holds for a stored document, whose key is separate from its text. It does not retain key.
 func (b *Bound) HoldsOf(text []byte, collection string, key []byte) bool {
-	t := b.begin()
+	t := b.acquireEvaluation()
 	t.row = b.condition.extract.Extract(text, t.row)
 	for i, path := range b.condition.fields {
 		switch {
@@ -176,7 +176,7 @@ func (b *Bound) HoldsOf(text []byte, collection string, key []byte) bool {
 			t.row[i] = value.String(unsafe.String(unsafe.SliceData(t.id), len(t.id)))
 		}
 	}
-	return b.end(t)
+	return b.evaluateAndRelease(t)
 }
 
 // validateCondition refuses the constructs that a condition may not contain.
@@ -189,7 +189,7 @@ func validateCondition(text string, e ast.Expr) (err error) {
 	ast.Walk(e, func(x ast.Expr) bool {
 		switch x := x.(type) {
 		case *ast.Ref:
-			if x.Var == nil && x.Name != document && !strings.EqualFold(x.Name, "CURRENT") {
+			if x.Var == nil && x.Name != documentVariable && !strings.EqualFold(x.Name, "CURRENT") {
 				refuse(x, fmt.Sprintf("the name %q is not known here", x.Name), fmt.Sprintf("write d.%s for a field of the document, @%s for an attribute of the caller", x.Name, x.Name))
 			}
 		case *ast.AttributeParam:
@@ -201,7 +201,7 @@ func validateCondition(text string, e ast.Expr) (err error) {
 				refuse(x, "nothing equals null in a condition, as what is missing never matches", `write HAS(d, "name") to ask whether a field is there`)
 			}
 		case *ast.Attribute:
-			if r, ok := x.Of.(*ast.Ref); ok && r.Name == document && x.Name == "_rev" {
+			if r, ok := x.Of.(*ast.Ref); ok && r.Name == documentVariable && x.Name == "_rev" {
 				refuse(x, "a revision changes with every write, so no condition may name it", "name another field")
 			}
 		case *ast.Call:

@@ -8,20 +8,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// strict rewrites conditions so that a missing value never matches. It expands SQL's
+// strictRewriter rewrites conditions so that a missing value never matches. It expands SQL's
 // three-valued logic: each subexpression is tested either for being true or for being false,
 // and both tests require all its operands to be present.
-type strict struct {
-	document *ast.Variable
-	typed    bool // a comparison between different types is unknown too
+type strictRewriter struct {
+	document   *ast.Variable
+	checkTypes bool // a comparison between different types is unknown too
 }
 
-// when returns an expression that is true exactly if e is known and has the truth value want.
-func (s strict) when(e ast.Expr, want bool) ast.Expr {
+// truthTest returns an expression that is true exactly if e is known and has the truth value want.
+func (s strictRewriter) truthTest(e ast.Expr, want bool) ast.Expr {
 	switch e := e.(type) {
 	case *ast.Unary:
 		if e.Op == ast.OpNot {
-			return s.when(e.X, !want)
+			return s.truthTest(e.X, !want)
 		}
 	case *ast.Binary:
 		if e.Op == ast.OpAnd || e.Op == ast.OpOr {
@@ -29,13 +29,13 @@ func (s strict) when(e ast.Expr, want bool) ast.Expr {
 			if !want {
 				op = ast.OpAnd + ast.OpOr - op
 			}
-			return &ast.Binary{Pos: e.Pos, Op: op, L: s.when(e.L, want), R: s.when(e.R, want)}
+			return &ast.Binary{Pos: e.Pos, Op: op, L: s.truthTest(e.L, want), R: s.truthTest(e.R, want)}
 		}
-		if each := oneOf(e); each != nil {
-			return s.when(each, want == (e.Op == ast.OpIn))
+		if each := expandInList(e); each != nil {
+			return s.truthTest(each, want == (e.Op == ast.OpIn))
 		}
 		if e.Op == ast.OpNotIn && !want { // NOT IN is also false when the right side is not an array
-			return s.when(&ast.Binary{Pos: e.Pos, Op: ast.OpIn, L: e.L, R: e.R}, true)
+			return s.truthTest(&ast.Binary{Pos: e.Pos, Op: ast.OpIn, L: e.L, R: e.R}, true)
 		}
 	}
 	out := s.strictFilters(e)
@@ -48,10 +48,10 @@ func (s strict) when(e ast.Expr, want bool) ast.Expr {
 		noNulls := &ast.Quantified{Pos: e.At(), Quant: ast.QuantNone, Op: ast.OpEqual, L: s.strictFilters(list), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
 		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: noNulls, R: out}
 	}
-	if s.typed {
+	if s.checkTypes {
 		out = and(out, s.strictFilters(typeGuard(e, want)))
 	}
-	for _, x := range slices.Backward(s.needs(e, needs)) {
+	for _, x := range slices.Backward(s.appendRequired(e, needs)) {
 		notNull := &ast.Binary{Pos: e.At(), Op: ast.OpNotEqual, L: s.strictFilters(x), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
 		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: notNull, R: out}
 	}
@@ -86,9 +86,9 @@ func appendNullable(list []ast.Expr, exprs ...ast.Expr) []ast.Expr {
 	return list
 }
 
-// oneOf expands "x IN [a, b]" to comparisons, so that a may be missing if b matches. It
+// expandInList expands "x IN [a, b]" to comparisons, so that a may be missing if b matches. It
 // returns nil for other expressions and for a list of literals.
-func oneOf(e *ast.Binary) (out ast.Expr) {
+func expandInList(e *ast.Binary) (out ast.Expr) {
 	list, ok := e.R.(*ast.Array)
 	if !ok || e.Op != ast.OpIn && e.Op != ast.OpNotIn || !slices.ContainsFunc(list.Items, func(x ast.Expr) bool { _, fixed := x.(*ast.Literal); return !fixed }) {
 		return nil
@@ -105,21 +105,21 @@ func oneOf(e *ast.Binary) (out ast.Expr) {
 }
 
 // strictFilters makes the filters of expansions strict.
-func (s strict) strictFilters(e ast.Expr) ast.Expr {
-	s.typed = false // the guard of the whole expansion covers its filter
+func (s strictRewriter) strictFilters(e ast.Expr) ast.Expr {
+	s.checkTypes = false // the guard of the whole expansion covers its filter
 	return ast.Rewrite(e, func(x ast.Expr) ast.Expr {
 		expansion, ok := x.(*ast.Expansion)
 		if !ok || expansion.Filter == nil {
 			return x
 		}
 		to := *expansion
-		to.Filter = s.when(expansion.Filter, true)
+		to.Filter = s.truthTest(expansion.Filter, true)
 		return &to
 	})
 }
 
-// needs appends the operands that must be present for an expression to be known.
-func (s strict) needs(e ast.Expr, list []ast.Expr) []ast.Expr {
+// appendRequired appends the operands that must be present for an expression to be known.
+func (s strictRewriter) appendRequired(e ast.Expr, list []ast.Expr) []ast.Expr {
 	add := func(x ast.Expr) {
 		text := ast.String(x)
 		if !slices.ContainsFunc(list, func(known ast.Expr) bool { return ast.String(known) == text }) {
@@ -134,14 +134,14 @@ func (s strict) needs(e ast.Expr, list []ast.Expr) []ast.Expr {
 		return list
 	case *ast.Attribute:
 		add(e)
-		return s.baseNeeds(e.Of, list)
+		return s.appendRequiredOfBase(e.Of, list)
 	case *ast.Index:
 		add(e)
-		return s.needs(e.Index, s.baseNeeds(e.Of, list))
+		return s.appendRequired(e.Index, s.appendRequiredOfBase(e.Of, list))
 	case *ast.Expansion:
-		return s.needs(e.Of, list) // its other parts refer to elements
+		return s.appendRequired(e.Of, list) // its other parts refer to elements
 	case *ast.Binary:
-		list = s.needs(e.R, s.needs(e.L, list))
+		list = s.appendRequired(e.R, s.appendRequired(e.L, list))
 		if e.Op != ast.OpAnd && e.Op != ast.OpOr {
 			for _, side := range appendNullable(nil, e.L, e.R) {
 				add(side)
@@ -149,28 +149,27 @@ func (s strict) needs(e ast.Expr, list []ast.Expr) []ast.Expr {
 		}
 		return list
 	case *ast.Unary:
-		return appendNullable(s.needs(e.X, list), e.X)
+		return appendNullable(s.appendRequired(e.X, list), e.X)
 	}
-	ast.Children(e, func(child ast.Expr) { list = s.needs(child, list) })
+	ast.Children(e, func(child ast.Expr) { list = s.appendRequired(child, list) })
 	return list
 }
 
-// baseNeeds is needs for the base of a member access. It skips the path itself, because a
-// present member implies its parents.
-func (s strict) baseNeeds(base ast.Expr, list []ast.Expr) []ast.Expr {
+// appendRequiredOfBase is appendRequired for the base of a member access. It skips the path itself, because a present member implies its parents.
+func (s strictRewriter) appendRequiredOfBase(base ast.Expr, list []ast.Expr) []ast.Expr {
 	switch base := base.(type) {
 	case *ast.Ref, *ast.Param:
 		return list
 	case *ast.Attribute:
-		return s.baseNeeds(base.Of, list)
+		return s.appendRequiredOfBase(base.Of, list)
 	case *ast.Index:
-		return s.needs(base.Index, s.baseNeeds(base.Of, list))
+		return s.appendRequired(base.Index, s.appendRequiredOfBase(base.Of, list))
 	}
-	return s.needs(base, list)
+	return s.appendRequired(base, list)
 }
 
 // paths lists the fields of the document that an expression names.
-func (s strict) paths(e ast.Expr) []value.Path {
+func (s strictRewriter) paths(e ast.Expr) []value.Path {
 	p := fieldVariables{document: s.document}
 	p.rewrite(e)
 	return p.paths

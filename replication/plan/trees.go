@@ -18,31 +18,31 @@ const (
 // Members are identified by their index in Plan.members.
 type treeBuilder struct {
 	*Plan
-	load      []int64 // children of each member in the trees so far
-	trees     int64   // built so far
-	price     []int64 // cost of each member as a relay in the next tree
-	distances []int32 // n x n: shortest distances over the links
-	heap      candidateHeap
-	dist      []int64 // from the root of the last call of paths
+	load       []int64 // children of each member in the trees so far
+	treesBuilt int64   // the number of finished trees
+	relayCost  []int64 // cost of each member as a relay in the next tree
+	distances  []int32 // n x n: shortest distances over the links
+	heap       candidateHeap
+	dist       []int64 // from the root of the last call of shortestPaths
 }
 
 // buildTrees stores all trees in p.feeders, each as the list of every member's parent. maxChildren limits only the root.
 func (p *Plan) buildTrees(maxChildren int) {
 	n := len(p.members)
-	t := &treeBuilder{Plan: p, load: make([]int64, n), price: make([]int64, n), distances: make([]int32, n*n), dist: make([]int64, n)}
+	t := &treeBuilder{Plan: p, load: make([]int64, n), relayCost: make([]int64, n), distances: make([]int32, n*n), dist: make([]int64, n)}
 	p.feeders = make([]uint16, n*n)
 	parents := make([]uint16, n)
 	for a := range n {
-		t.paths(a, p.links[a], parents)
+		t.shortestPaths(a, p.links[a], parents)
 		for b, d := range t.dist {
 			t.distances[a*n+b] = int32(min(d, unreachable))
 		}
 	}
 	for root := range n {
-		t.setPrices()
+		t.updateRelayCosts()
 		tree := p.feeders[root*n : (root+1)*n]
 		t.buildTree(root, maxChildren, tree)
-		t.trees++
+		t.treesBuilt++
 		for at, parent := range tree {
 			if at != root {
 				t.load[parent]++
@@ -51,16 +51,16 @@ func (p *Plan) buildTrees(maxChildren int) {
 	}
 }
 
-// setPrices makes busy relays expensive. The price is the square of the children per tree,
-// in milliseconds, plus a penalty above 1.7 children per tree (the mean is 1).
-func (t *treeBuilder) setPrices() {
-	if t.trees == 0 {
+// updateRelayCosts makes busy relays expensive. The cost is the square of the children per tree, in milliseconds, plus a
+// penalty above 1.7 children per tree (the mean is 1).
+func (t *treeBuilder) updateRelayCosts() {
+	if t.treesBuilt == 0 {
 		return
 	}
 	for i, l := range t.load {
-		t.price[i] = hopCost * l * l / (t.trees * t.trees)
-		if 10*l > 17*t.trees {
-			t.price[i] += overloadCost
+		t.relayCost[i] = hopCost * l * l / (t.treesBuilt * t.treesBuilt)
+		if 10*l > 17*t.treesBuilt {
+			t.relayCost[i] += overloadCost
 		}
 	}
 }
@@ -71,7 +71,7 @@ func (t *treeBuilder) buildTree(root, maxChildren int, tree []uint16) {
 	chosen := t.pickChildren(root, maxChildren)
 	var forced []uint16
 	for {
-		t.paths(root, chosen, tree)
+		t.shortestPaths(root, chosen, tree)
 		missing := slices.IndexFunc(t.links[root], func(i uint16) bool { return t.dist[i] == math.MaxInt64 })
 		if missing < 0 {
 			return
@@ -126,11 +126,11 @@ func (t *treeBuilder) costVia(root, child, to int) int64 {
 	if int64(t.distances[child*n+root])+int64(t.distances[root*n+to]) <= rest {
 		rest += backtrackCost // that path leads back through the root
 	}
-	return first + t.price[child] + rest
+	return first + t.relayCost[child] + rest
 }
 
-// paths runs Dijkstra's algorithm from root, with the first hop restricted to the members in first. It fills t.dist and parents.
-func (t *treeBuilder) paths(root int, first, parents []uint16) {
+// shortestPaths runs Dijkstra's algorithm from root, with the first hop restricted to the members in first. It fills t.dist and parents.
+func (t *treeBuilder) shortestPaths(root int, first, parents []uint16) {
 	for i := range t.dist {
 		t.dist[i] = math.MaxInt64
 	}
@@ -142,7 +142,7 @@ func (t *treeBuilder) paths(root int, first, parents []uint16) {
 		if c.cost > t.dist[at] {
 			continue // a shorter path was found since
 		}
-		next, price := t.links[at], t.price[at]
+		next, price := t.links[at], t.relayCost[at]
 		if at == root {
 			next, price = first, 0
 		} else if t.members[at].Leaf {

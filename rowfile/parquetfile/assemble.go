@@ -21,7 +21,7 @@ func (r *Reader) appendLabel(f *field, comma bool) {
 // appendField appends null, a value or an array of values.
 func (r *Reader) appendField(f *field, rep byte) error {
 	if len(r.document) > r.limits.Row {
-		return r.tooLong()
+		return r.tooLongError()
 	}
 	switch f.repetition {
 	case format.Repeated:
@@ -35,7 +35,7 @@ func (r *Reader) appendField(f *field, rep byte) error {
 	return r.appendValue(f, rep)
 }
 
-func (r *Reader) tooLong() error {
+func (r *Reader) tooLongError() error {
 	return fmt.Errorf("the row is longer than %d bytes; remove it from the file", r.limits.Row)
 }
 
@@ -62,7 +62,7 @@ func (r *Reader) appendRepeated(f *field, rep byte, brackets string, appendItem 
 		if err := appendItem(f, rep); err != nil {
 			return err
 		}
-		more, err := first.more()
+		more, err := first.hasNext()
 		if err != nil {
 			return err
 		}
@@ -98,14 +98,14 @@ func (r *Reader) appendValue(f *field, rep byte) error {
 		return err
 	}
 	if len(r.document)+len(raw) > r.limits.Row {
-		return r.tooLong()
+		return r.tooLongError()
 	}
 	if r.document, err = f.scalar.append(r.document, raw); err != nil {
 		// The value counts as written. Otherwise a dictionary with one long,
 		// invalid value could take unbounded time.
 		r.document, r.written = append(r.document, "null"...), r.written+int64(len(raw))
-		if r.problem == nil {
-			r.problem = c.wrap(err)
+		if r.rowErr == nil {
+			r.rowErr = c.wrap(err)
 		}
 		return r.limits.Check(r.written)
 	}
@@ -123,7 +123,7 @@ func (r *Reader) appendMapEntry(entry *field, rep byte) error {
 		r.document = value.AppendQuoted(r.document[:start], string(r.document[start:]))
 	}
 	if len(r.document) > r.limits.Row {
-		return r.tooLong()
+		return r.tooLongError()
 	}
 	if r.document = append(r.document, ':'); len(entry.children) == 1 {
 		r.document = append(r.document, "null"...)

@@ -17,10 +17,10 @@ import (
 
 var errPageSize = errors.New("it has not the size that it declares")
 
-// decompressor expands pages, and never beyond the size that they declare.
+// decompressor decompresses pages, never beyond the size that they declare.
 type decompressor struct{ zstd *zstd.Decoder }
 
-func (d *decompressor) expand(codec format.CompressionCodec, page []byte, size int) ([]byte, error) {
+func (d *decompressor) decompress(codec format.CompressionCodec, page []byte, size int) ([]byte, error) {
 	if codec == format.Uncompressed || size == 0 {
 		return page[:min(size, len(page))], nil
 	}
@@ -48,7 +48,7 @@ func (d *decompressor) expand(codec format.CompressionCodec, page []byte, size i
 		}
 		out, err = d.zstd.DecodeAll(page, out[:0])
 	case format.Lz4, format.Lz4Raw:
-		if codec == format.Lz4Raw || !expandHadoopLZ4(page, out) {
+		if codec == format.Lz4Raw || !decompressHadoopLZ4(page, out) {
 			size, err = lz4.UncompressBlock(page, out)
 		}
 	default:
@@ -58,7 +58,7 @@ func (d *decompressor) expand(codec format.CompressionCodec, page []byte, size i
 		err = errPageSize
 	}
 	if err != nil {
-		return nil, damagef("a page in %s can't be expanded: %v", codec, err)
+		return nil, corruptionf("a page in %s can't be expanded: %v", codec, err)
 	}
 	return out, nil
 }
@@ -78,8 +78,9 @@ func readExactly(in io.Reader, out []byte) error {
 	return err
 }
 
-// expandHadoopLZ4 reads blocks that begin with both of their sizes. Other writers put one bare block under the same codec.
-func expandHadoopLZ4(page, out []byte) bool {
+// decompressHadoopLZ4 decodes blocks that are prefixed with their uncompressed and compressed sizes. It returns false for any
+// other framing: other writers store one raw block under the same codec.
+func decompressHadoopLZ4(page, out []byte) bool {
 	for len(page) >= 8 {
 		size, packed := int64(binary.BigEndian.Uint32(page)), int64(binary.BigEndian.Uint32(page[4:]))
 		if page = page[8:]; packed > int64(len(page)) || size > int64(len(out)) {

@@ -19,7 +19,7 @@ type column struct {
 	physical       format.Type
 	width          int // bytes of a value; 0 for BYTE_ARRAY
 	maxRep, maxDef byte
-	hasNonFinite   bool // a warning has named NaN or an infinity
+	hasNonFinite   bool // a warning about NaN or an infinity has been given
 
 	codec       format.CompressionCodec
 	offset, end int64 // the pages of the row group that are not read yet
@@ -29,27 +29,27 @@ type column struct {
 	dictionaryBytes, pageBytes int64
 
 	reps, defs   []byte
-	entry, count int // position in the page, and its entries
+	entry, count int // index of the next entry in the page, and the number of its entries
 	values       values
 	indexes      []int32 // into the dictionary; nil if the page has values
 	next         int     // position in values or indexes
 }
 
-// start moves to the column's part of a row group.
-func (c *column) start(chunk columnChunk) error {
+// startChunk moves to the column's part of a row group.
+func (c *column) startChunk(chunk columnChunk) error {
 	if chunk.File != "" {
 		return fmt.Errorf("the values are in another file, %q; import the files that hold the data", chunk.File)
 	}
 	pages := chunk.Pages
 	if pages.Type != c.physical {
-		return damagef("its values are stored as another type than the schema says")
+		return corruptionf("its values are stored as another type than the schema says")
 	}
 	c.offset = pages.Data
 	if pages.Dictionary > 0 && (pages.Dictionary < pages.Data || pages.Data == 0) {
 		c.offset = pages.Dictionary
 	}
 	if c.offset < 0 || pages.Size < 0 || pages.Size > c.reader.size-c.offset || pages.Values < 0 {
-		return damagef("the pages lie outside the file")
+		return corruptionf("the pages lie outside the file")
 	}
 	c.codec, c.end, c.unread = pages.Codec, c.offset+pages.Size, pages.Values
 	c.releasePage()
@@ -68,7 +68,7 @@ func (c *column) releasePage() {
 func (c *column) reserve(bytes int64) error {
 	r := c.reader
 	if bytes < 0 {
-		return damagef("a page declares a negative size")
+		return corruptionf("a page declares a negative size")
 	}
 	if bytes > r.limits.Memory-r.memory {
 		return fmt.Errorf("the current pages of all columns need more than %d MiB of memory; the file is damaged, or has to be written with smaller row groups",
@@ -83,8 +83,8 @@ func (c *column) reserve(bytes int64) error {
 	return r.limits.Check(r.decoded)
 }
 
-// more reports whether the row group has another entry, and loads its page.
-func (c *column) more() (bool, error) {
+// hasNext reports whether the row group has another entry, and loads its page.
+func (c *column) hasNext() (bool, error) {
 	for c.entry == c.count {
 		if c.unread == 0 {
 			return false, nil
@@ -101,10 +101,10 @@ func (c *column) wrap(err error) error { return fmt.Errorf("column %q: %w", c.pa
 // levels returns the levels of the next entry, which has to exist.
 func (c *column) levels() (rep, def byte, err error) {
 	if c.entry == c.count {
-		if more, err := c.more(); err != nil {
+		if more, err := c.hasNext(); err != nil {
 			return 0, 0, err
 		} else if !more {
-			return 0, 0, c.wrap(damagef("it has fewer rows than it declares"))
+			return 0, 0, c.wrap(corruptionf("it has fewer rows than it declares"))
 		}
 	}
 	if c.maxRep > 0 {
@@ -124,7 +124,7 @@ func (c *column) take(rep, def byte) ([]byte, error) {
 		return nil, err
 	}
 	if nextRep != rep || nextDef != def {
-		return nil, c.wrap(damagef("the nesting of its values does not fit the other columns"))
+		return nil, c.wrap(corruptionf("the nesting of its values does not fit the other columns"))
 	}
 	if c.entry++; def < c.maxDef {
 		return nil, nil
@@ -135,7 +135,7 @@ func (c *column) take(rep, def byte) ([]byte, error) {
 	}
 	index := int(c.indexes[c.next-1])
 	if index < 0 || index >= c.dictionary.count {
-		return nil, c.wrap(damagef("a value is not in the dictionary"))
+		return nil, c.wrap(corruptionf("a value is not in the dictionary"))
 	}
 	return c.dictionary.at(index), nil
 }
@@ -153,7 +153,7 @@ func (c *column) readHeader() (*format.PageHeader, error) {
 			return header, nil
 		}
 		if window >= min(maxPageHeader, c.end-c.offset) {
-			return nil, damagef("the header of a page can't be read: %v", err)
+			return nil, corruptionf("the header of a page can't be read: %v", err)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (c *column) readHeader() (*format.PageHeader, error) {
 func (c *column) readPage() error {
 	c.releasePage()
 	if c.offset == c.end {
-		return damagef("it has fewer values than it declares")
+		return corruptionf("it has fewer values than it declares")
 	}
 	start := c.offset
 	h, err := c.readHeader()
@@ -170,7 +170,7 @@ func (c *column) readPage() error {
 	}
 	compressed, size := int64(h.CompressedPageSize), int64(h.UncompressedPageSize)
 	if compressed < 0 || size < 0 || compressed > c.end-c.offset {
-		return damagef("a page is longer than its column")
+		return corruptionf("a page is longer than its column")
 	}
 	if err := c.reserve(c.offset - start + max(compressed, size)); err != nil {
 		return err
@@ -182,7 +182,7 @@ func (c *column) readPage() error {
 	c.offset += compressed
 	switch {
 	case h.CRC != 0 && uint32(h.CRC) != crc32.ChecksumIEEE(page):
-		return damagef("the checksum of a page is wrong")
+		return corruptionf("the checksum of a page is wrong")
 	case h.Type == format.DictionaryPage && h.DictionaryPageHeader.Valid:
 		return c.readDictionary(h.DictionaryPageHeader.V, page, int(size))
 	case h.Type == format.DataPage && h.DataPageHeader.Valid:
@@ -192,16 +192,16 @@ func (c *column) readPage() error {
 	case h.Type == format.IndexPage:
 		return nil
 	}
-	return damagef("a page has the unknown type %d", h.Type)
+	return corruptionf("a page has the unknown type %d", h.Type)
 }
 
 func (c *column) readDictionary(h format.DictionaryPageHeader, page []byte, size int) error {
-	page, err := c.reader.decompressor.expand(c.codec, page, size)
+	page, err := c.reader.decompressor.decompress(c.codec, page, size)
 	if err != nil {
 		return err
 	}
 	if h.NumValues < 0 {
-		return damagef("the dictionary declares %d values", h.NumValues)
+		return corruptionf("the dictionary declares %d values", h.NumValues)
 	}
 	c.dictionary, err = c.decodePlain(page, int(h.NumValues))
 	c.dictionaryBytes, c.pageBytes = c.dictionaryBytes+c.pageBytes, 0
@@ -209,7 +209,7 @@ func (c *column) readDictionary(h format.DictionaryPageHeader, page []byte, size
 }
 
 func (c *column) readPageV1(h format.DataPageHeader, page []byte, size int) error {
-	page, err := c.reader.decompressor.expand(c.codec, page, size)
+	page, err := c.reader.decompressor.decompress(c.codec, page, size)
 	if err != nil {
 		return err
 	}
@@ -221,15 +221,15 @@ func (c *column) readPageV1(h format.DataPageHeader, page []byte, size int) erro
 		if encoding != format.RLE {
 			return encodingError(encoding)
 		}
-		if levels[i], page, err = cutSized(page); err != nil {
+		if levels[i], page, err = cutLengthPrefixed(page); err != nil {
 			return err
 		}
 	}
 	return c.decodePage(int(h.NumValues), levels[0], levels[1], h.Encoding, page)
 }
 
-// cutSized splits off a run of bytes that has a 4-byte length prefix.
-func cutSized(data []byte) (sized, rest []byte, err error) {
+// cutLengthPrefixed splits off a run of bytes that has a 4-byte length prefix.
+func cutLengthPrefixed(data []byte) (sized, rest []byte, err error) {
 	if len(data) < 4 || int64(binary.LittleEndian.Uint32(data)) > int64(len(data)-4) {
 		return nil, nil, errShortPage
 	}
@@ -244,7 +244,7 @@ func (c *column) readPageV2(h format.DataPageHeaderV2, page []byte, size int) (e
 	}
 	data := page[reps+defs:]
 	if !h.IsCompressed.Valid || h.IsCompressed.V {
-		if data, err = c.reader.decompressor.expand(c.codec, data, size-reps-defs); err != nil {
+		if data, err = c.reader.decompressor.decompress(c.codec, data, size-reps-defs); err != nil {
 			return err
 		}
 	}
@@ -253,7 +253,7 @@ func (c *column) readPageV2(h format.DataPageHeaderV2, page []byte, size int) (e
 
 func (c *column) decodePage(count int, reps, defs []byte, encoding format.Encoding, data []byte) (err error) {
 	if count < 0 || int64(count) > c.unread {
-		return damagef("a page declares %d values, more than its column has", count)
+		return corruptionf("a page declares %d values, more than its column has", count)
 	}
 	if c.reps, err = c.decodeLevels(reps, c.maxRep, count); err != nil {
 		return err

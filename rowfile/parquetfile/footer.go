@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxFooter = 64 << 20
+	maxFooterBytes = 64 << 20
 	// maxListElements bounds the total length of a footer's lists, since a
 	// one-byte element can take a hundred bytes in memory.
 	maxListElements = 2 << 20
@@ -56,19 +56,22 @@ type pageRange struct {
 	Dictionary int64                   `thrift:"11,optional"`
 }
 
-// damageError means that a file contradicts the format or itself.
-type damageError struct{ cause error }
+// corruptionError means that a file contradicts the format or itself.
+type corruptionError struct{ cause error }
 
-func (e damageError) Error() string {
+func (e corruptionError) Error() string {
 	return fmt.Sprintf("the Parquet file is damaged: %v; copy or write it again", e.cause)
 }
 
-func damagef(format string, args ...any) error { return damageError{fmt.Errorf(format, args...)} }
+func corruptionf(format string, args ...any) error {
+	return corruptionError{fmt.Errorf(format, args...)}
+}
 
-// footerMemory is what metadata of a length can take once it is decoded.
+// footerMemory estimates the most memory that a footer of the given length takes once it is decoded.
 func footerMemory(length int64) int64 { return length + 100*min(length, maxListElements) }
 
-// footerLength reads the last 8 bytes: the length of the metadata and a magic number. With the magic number at its start, a file has at least 12.
+// footerLength returns the length of the metadata. The last 8 bytes of a file hold it and a magic number. The file also starts
+// with that number, so it has at least 12 bytes.
 func footerLength(at io.ReaderAt, size int64) (int64, error) {
 	tail, err := readRange(at, max(size-8, 0), min(size, 8))
 	switch {
@@ -77,14 +80,14 @@ func footerLength(at io.ReaderAt, size int64) (int64, error) {
 	case size >= 12 && string(tail[4:]) == "PARE":
 		return 0, errEncrypted
 	case size < 12 || string(tail[4:]) != "PAR1":
-		return 0, damagef("its end is missing")
+		return 0, corruptionf("its end is missing")
 	}
 	length := int64(binary.LittleEndian.Uint32(tail))
 	if length > size-12 {
-		return 0, damagef("it declares %d bytes of metadata, more than it has", length)
+		return 0, corruptionf("it declares %d bytes of metadata, more than it has", length)
 	}
-	if length > maxFooter {
-		return 0, fmt.Errorf("the Parquet file has %d bytes of metadata, and the limit is %d; write it with larger row groups, or split it", length, maxFooter)
+	if length > maxFooterBytes {
+		return 0, fmt.Errorf("the Parquet file has %d bytes of metadata, and the limit is %d; write it with larger row groups, or split it", length, maxFooterBytes)
 	}
 	return length, nil
 }
@@ -96,7 +99,7 @@ func readFooter(at io.ReaderAt, size, length int64) (*footer, error) {
 	}
 	f := &footer{}
 	if _, err := decodeThrift(text, f); err != nil {
-		return nil, damagef("its metadata can't be read: %v", err)
+		return nil, corruptionf("its metadata can't be read: %v", err)
 	}
 	if f.Encryption.Valid {
 		return nil, errEncrypted
@@ -104,12 +107,12 @@ func readFooter(at io.ReaderAt, size, length int64) (*footer, error) {
 	rows := f.Rows
 	for _, group := range f.Groups {
 		if group.Rows < 0 || group.Rows > rows {
-			return nil, damagef("it declares %d rows, fewer than its row groups have", f.Rows)
+			return nil, corruptionf("it declares %d rows, fewer than its row groups have", f.Rows)
 		}
 		rows -= group.Rows
 	}
 	if rows != 0 {
-		return nil, damagef("it declares %d rows, but its row groups have %d", f.Rows, f.Rows-rows)
+		return nil, corruptionf("it declares %d rows, but its row groups have %d", f.Rows, f.Rows-rows)
 	}
 	return f, nil
 }
@@ -129,7 +132,7 @@ func readRange(at io.ReaderAt, offset, length int64) ([]byte, error) {
 // decodeThrift decodes the structure at the beginning of text and returns its length.
 func decodeThrift(text []byte, dst any) (int, error) {
 	in := bytes.NewReader(text)
-	guard := &thriftGuard{thriftReader: new(thrift.CompactProtocol).NewReader(in), in: in, elements: min(len(text), maxListElements)}
+	guard := &thriftGuard{thriftReader: new(thrift.CompactProtocol).NewReader(in), in: in, remainingElements: min(len(text), maxListElements)}
 	err := thrift.NewDecoder(guard).Decode(dst)
 	return len(text) - in.Len(), err
 }
@@ -140,16 +143,16 @@ type thriftReader = thrift.Reader
 // allocate unchecked, and nesting that would overflow its stack.
 type thriftGuard struct {
 	thriftReader
-	in       *bytes.Reader
-	elements int // how many more the lists may have
-	calls    int
+	in                *bytes.Reader
+	remainingElements int // budget for the elements of all further lists
+	calls             int
 }
 
 func (g *thriftGuard) check(elements int32, err error) error {
 	if err != nil {
 		return err
 	}
-	if g.elements -= int(elements); elements < 0 || g.elements < 0 {
+	if g.remainingElements -= int(elements); elements < 0 || g.remainingElements < 0 {
 		return fmt.Errorf("a list declares %d elements, which is too many", elements)
 	}
 	// The decoder does not say when it leaves a list, so only the stack shows how deep it is.

@@ -11,8 +11,8 @@ import (
 // layoutKey is the entry of the file's metadata that holds a layout as JSON.
 const layoutKey = "selvedge.documents"
 
-// maxLayout is more than the names of maxWrittenColumns can take.
-const maxLayout = 4 << 20
+// maxLayoutBytes bounds the JSON of a layout. It leaves room for the names of maxWrittenColumns columns.
+const maxLayoutBytes = 4 << 20
 
 // layout specifies how to restore the original documents from the rows of an
 // export.
@@ -39,11 +39,11 @@ const (
 
 // memberStats summarises the values that the documents have under one name.
 type memberStats struct {
-	name           string
-	kind           columnKind
-	present, nulls int64
-	wideInteger    bool // a double would round one of the integers
-	oddDigits      bool // a double would write one of the numbers differently
+	name               string
+	kind               columnKind
+	present, nulls     int64
+	wideInteger        bool // a double would round one of the integers
+	nonCanonicalNumber bool // a double would write one of the numbers differently
 }
 
 func (s *memberStats) add(v value.Value) {
@@ -90,7 +90,7 @@ func (s *memberStats) addNumber(v value.Value) columnKind {
 	if len(significant) > 17 || math.IsInf(f, 0) || f < 1e-300 && significant != "" || f >= 1<<53 && !strings.ContainsAny(digits, ".eE") {
 		return kindJSON
 	}
-	s.oddDigits = true
+	s.nonCanonicalNumber = true
 	return kindDouble
 }
 

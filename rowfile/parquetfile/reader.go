@@ -24,7 +24,7 @@ type Limits struct {
 	// Check is called with the number of bytes that the file has expanded to so
 	// far. An error ends the reading.
 	Check func(expanded int64) error
-	// Reserve gets the memory of the metadata and the current pages before it grows, and can end the reading.
+	// Reserve is called before an allocation with the new total memory of the metadata and the current pages. An error ends the reading.
 	Reserve func(total int64) error
 }
 
@@ -50,19 +50,19 @@ type Reader struct {
 	groups       []rowGroup // the row groups that are not started yet
 	decompressor decompressor
 
-	row, left        int64 // the number of the current row, and the rows after it in its group
-	memory           int64 // reserved by the columns
-	footerBytes      int64 // reserved for the metadata
-	decoded, written int64 // bytes of all pages, and of all documents
-	document         []byte
-	problem          error // of the current row
-	err              error // that ended the reading
+	row, remainingRows int64 // the number of the current row, and the rows after it in its group
+	memory             int64 // reserved by the columns
+	footerBytes        int64 // reserved for the metadata
+	decoded, written   int64 // bytes of all pages, and of all documents
+	document           []byte
+	rowErr             error // why the current row has no document
+	err                error // the error that ended the reading
 }
 
 // Open reads the metadata. warn receives warnings about values that JSON has no
 // type for.
 func Open(at io.ReaderAt, size int64, limits Limits, warn func(string)) (r *Reader, err error) {
-	defer recoverDamage(&err)
+	defer recoverCorruption(&err)
 	length, err := footerLength(at, size)
 	if err != nil {
 		return nil, err
@@ -86,21 +86,21 @@ func Open(at io.ReaderAt, size int64, limits Limits, warn func(string)) (r *Read
 	return r, nil
 }
 
-// recoverDamage turns a panic of a decoder into an error, because the decoders
+// recoverCorruption turns a panic of a decoder into an error, because the decoders
 // use unchecked indexes from the file.
-func recoverDamage(err *error) {
+func recoverCorruption(err *error) {
 	if cause := recover(); cause != nil {
-		*err = damagef("decoding failed (%v)", cause)
+		*err = corruptionf("decoding failed (%v)", cause)
 	}
 }
 
 func (r *Reader) applyLayout(text string) error {
-	if len(text) > maxLayout {
-		return damagef("its metadata %s has %d bytes", layoutKey, len(text))
+	if len(text) > maxLayoutBytes {
+		return corruptionf("its metadata %s has %d bytes", layoutKey, len(text))
 	}
 	var l layout
 	if err := json.Unmarshal([]byte(text), &l); err != nil {
-		return damagef("its metadata %s can't be read: %v", layoutKey, err)
+		return corruptionf("its metadata %s can't be read: %v", layoutKey, err)
 	}
 	slices.Sort(l.Absent)
 	for _, f := range r.root.children {
@@ -146,26 +146,26 @@ func (r *Reader) Next() (Row, error) {
 			r.err = fmt.Errorf("row %d: %w", r.row, r.err)
 		}
 	}
-	row := Row{Number: int(min(r.row, math.MaxInt)), Err: r.problem}
+	row := Row{Number: int(min(r.row, math.MaxInt)), Err: r.rowErr}
 	if r.err != nil {
 		return Row{}, r.err
 	}
-	if r.problem == nil {
+	if r.rowErr == nil {
 		row.Document = bytes.Clone(r.document)
 	}
 	return row, nil
 }
 
 func (r *Reader) readRow() (err error) {
-	defer recoverDamage(&err)
+	defer recoverCorruption(&err)
 	r.row++
-	for r.left == 0 {
+	for r.remainingRows == 0 {
 		if err := r.nextGroup(); err != nil {
 			return err
 		}
 	}
-	r.left--
-	r.document, r.problem = append(r.document[:0], '{'), nil
+	r.remainingRows--
+	r.document, r.rowErr = append(r.document[:0], '{'), nil
 	var rest []byte
 	for _, f := range r.root.children {
 		before := len(r.document)
@@ -180,8 +180,8 @@ func (r *Reader) readRow() (err error) {
 			rest, r.document = bytes.Clone(r.document[start:]), r.document[:before]
 		}
 	}
-	if r.document = append(r.document, '}'); rest != nil && r.problem == nil {
-		r.document, r.problem = mergeRest(r.document, rest)
+	if r.document = append(r.document, '}'); rest != nil && r.rowErr == nil {
+		r.document, r.rowErr = mergeRest(r.document, rest)
 	}
 	r.written += int64(len(r.document))
 	return r.limits.Check(r.written)
@@ -190,19 +190,19 @@ func (r *Reader) readRow() (err error) {
 func (r *Reader) nextGroup() error {
 	for _, c := range r.root.columns {
 		if c.entry < c.count || c.unread > 0 {
-			return c.wrap(damagef("it has more rows than it declares"))
+			return c.wrap(corruptionf("it has more rows than it declares"))
 		}
 	}
 	if len(r.groups) == 0 {
 		return io.EOF
 	}
 	group := r.groups[0]
-	r.groups, r.left = r.groups[1:], group.Rows
+	r.groups, r.remainingRows = r.groups[1:], group.Rows
 	if len(group.Chunks) != len(r.root.columns) {
-		return damagef("a row group has %d columns, and the schema %d", len(group.Chunks), len(r.root.columns))
+		return corruptionf("a row group has %d columns, and the schema %d", len(group.Chunks), len(r.root.columns))
 	}
 	for i, c := range r.root.columns {
-		if err := c.start(group.Chunks[i]); err != nil {
+		if err := c.startChunk(group.Chunks[i]); err != nil {
 			return c.wrap(err)
 		}
 	}

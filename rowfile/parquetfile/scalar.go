@@ -23,23 +23,23 @@ import (
 // maxDecimalDigits is far above the 76 digits that writers use, and keeps the conversion to text fast.
 const maxDecimalDigits = 300
 
-// scalar turns the stored bytes of a value into JSON. An error fails only that
+// scalarConverter turns the stored bytes of a value into JSON. An error fails only that
 // row.
-type scalar struct {
+type scalarConverter struct {
 	typeName string
 	append   func(dst, raw []byte) ([]byte, error)
 }
 
 // scalarOf returns the converter for a column. Its append is nil if the
 // physical type cannot hold the logical type.
-func scalarOf(e *format.SchemaElement, c *column) scalar {
+func scalarOf(e *format.SchemaElement, c *column) scalarConverter {
 	is32, is64 := c.physical == format.Int32, c.physical == format.Int64
 	isBytes := c.physical == format.ByteArray || c.physical == format.FixedLenByteArray
-	scalarIf := func(fits bool, typeName string, appendValue func(dst, raw []byte) ([]byte, error)) scalar {
+	scalarIf := func(fits bool, typeName string, appendValue func(dst, raw []byte) ([]byte, error)) scalarConverter {
 		if !fits {
-			return scalar{}
+			return scalarConverter{}
 		}
-		return scalar{typeName, appendValue}
+		return scalarConverter{typeName, appendValue}
 	}
 	switch t := logicalType(e).(type) {
 	case *format.StringType, *format.EnumType:
@@ -92,19 +92,19 @@ func scalarOf(e *format.SchemaElement, c *column) scalar {
 	return c.physicalScalar()
 }
 
-func (c *column) physicalScalar() scalar {
+func (c *column) physicalScalar() scalarConverter {
 	switch c.physical {
 	case format.Boolean:
-		return scalar{"boolean", func(dst, raw []byte) ([]byte, error) { return strconv.AppendBool(dst, raw[0] != 0), nil }}
+		return scalarConverter{"boolean", func(dst, raw []byte) ([]byte, error) { return strconv.AppendBool(dst, raw[0] != 0), nil }}
 	case format.Int32, format.Int64:
-		return scalar{"number", func(dst, raw []byte) ([]byte, error) { return strconv.AppendInt(dst, c.integer(raw), 10), nil }}
+		return scalarConverter{"number", func(dst, raw []byte) ([]byte, error) { return strconv.AppendInt(dst, c.integer(raw), 10), nil }}
 	case format.Float, format.Double:
-		return scalar{"number", c.appendFloat}
+		return scalarConverter{"number", c.appendFloat}
 	case format.Int96:
-		return scalar{"timestamp", appendInt96}
+		return scalarConverter{"timestamp", appendInt96}
 	}
 	c.reader.warnf("column %q holds bytes, which are imported as text in base64; if they are text, write the column as a string", c.path)
-	return scalar{"text", func(dst, raw []byte) ([]byte, error) {
+	return scalarConverter{"text", func(dst, raw []byte) ([]byte, error) {
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), raw), '"'), nil
 	}}
 }
@@ -245,7 +245,7 @@ func (c *column) appendDecimal(dst, raw []byte, scale int) ([]byte, error) {
 	return dst, nil
 }
 
-// appendInfinity names the dates that DuckDB and PostgreSQL store as the greatest number and its negative.
+// appendInfinity appends "infinity" or "-infinity". DuckDB and PostgreSQL store these dates as the largest integer and its negation.
 func appendInfinity(dst []byte, sign int64) []byte {
 	if sign < 0 {
 		return append(dst, `"-infinity"`...)

@@ -35,9 +35,9 @@ type field struct {
 	repetition format.FieldRepetitionType
 	rep, def   byte // the repetition and definition levels of a value that is present
 	children   []*field
-	columns    []*column // of all leaves below it
-	scalar     scalar
-	// These flags come from the layout of an export.
+	columns    []*column // the columns of all leaves under this field
+	scalar     scalarConverter
+	// These flags are set for the columns in layout.Absent and layout.Rest.
 	nullIsAbsent, isRest bool
 }
 
@@ -60,7 +60,7 @@ func (r *Reader) parseSchema(elements []format.SchemaElement) (*field, error) {
 		return nil, err
 	}
 	if len(p.elements) > 0 {
-		return nil, damagef("its schema has fields outside the tree")
+		return nil, corruptionf("its schema has fields outside the tree")
 	}
 	return root, nil
 }
@@ -70,12 +70,12 @@ func (p *schemaParser) parseChildren(parent *field, count int32, prefix string, 
 		return fmt.Errorf("the columns of the Parquet file are nested more than %d levels deep; write them as JSON text", maxSchemaDepth)
 	}
 	if count <= 0 {
-		return damagef("the group %q of its schema has no fields", parent.name)
+		return corruptionf("the group %q of its schema has no fields", parent.name)
 	}
 	first, names := len(p.columns), map[string]bool{}
 	for range count {
 		if len(p.elements) == 0 {
-			return damagef("its schema ends too early")
+			return corruptionf("its schema ends too early")
 		}
 		child, err := p.parseField(parent, prefix, depth)
 		if err != nil {
@@ -97,13 +97,13 @@ func (p *schemaParser) parseField(parent *field, prefix string, depth int) (*fie
 	path := fmt.Sprintf("%.200s", prefix+e.Name) // only messages use it
 	switch {
 	case !utf8.ValidString(e.Name):
-		return nil, damagef("the name of column %q is not valid UTF-8", path)
+		return nil, corruptionf("the name of column %q is not valid UTF-8", path)
 	case f.repetition == format.Repeated:
 		f.rep, f.def = f.rep+1, f.def+1
 	case f.repetition == format.Optional:
 		f.def++
 	case f.repetition != format.Required:
-		return nil, damagef("column %q has the unknown repetition %d", path, f.repetition)
+		return nil, corruptionf("column %q has the unknown repetition %d", path, f.repetition)
 	}
 	if _, ok := e.LogicalType.Value.(*format.VariantType); ok {
 		return nil, fmt.Errorf("column %q has the type VARIANT, which can't be read; cast it to JSON when you write the file", path)
@@ -111,7 +111,7 @@ func (p *schemaParser) parseField(parent *field, prefix string, depth int) (*fie
 	if e.Type.Valid && e.NumChildren.V == 0 {
 		c := &column{reader: p.reader, path: path, physical: e.Type.V, width: widthOf(e), maxRep: f.rep, maxDef: f.def}
 		if f.scalar = scalarOf(e, c); f.scalar.append == nil || c.width < 0 {
-			return nil, damagef("the type of column %q contradicts how it is stored", path)
+			return nil, corruptionf("the type of column %q contradicts how it is stored", path)
 		}
 		p.columns = append(p.columns, c)
 		f.columns = []*column{c}

@@ -13,7 +13,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-var errShortPage = damageError{errors.New("a page has fewer values than it declares")}
+var errShortPage = corruptionError{errors.New("a page has fewer values than it declares")}
 
 func encodingError(encoding format.Encoding) error {
 	return fmt.Errorf("the encoding %s (%d) can't be read here; write the file again with the default encodings", encoding, encoding)
@@ -23,9 +23,9 @@ func encodingError(encoding format.Encoding) error {
 type values struct {
 	data    []byte
 	count   int
-	width   int      // of each value, if there are no offsets
-	offsets []uint32 // count+1 of them
-	prefix  uint32   // bytes between an offset and its value
+	width   int      // bytes per value, if offsets is nil
+	offsets []uint32 // count+1 offsets into data, for values of variable length
+	prefix  uint32   // bytes of the length prefix before each value
 }
 
 func (v *values) at(i int) []byte {
@@ -39,15 +39,15 @@ func (c *column) decodeLevels(data []byte, maxLevel byte, count int) ([]byte, er
 	if maxLevel == 0 {
 		return nil, nil
 	}
-	levels, err := c.decodeSmall(data, bits.Len8(maxLevel), count)
+	levels, err := c.decodeRLEBytes(data, bits.Len8(maxLevel), count)
 	if err == nil && count > 0 && slices.Max(levels) > maxLevel {
-		err = damagef("a value is nested more deeply than its column")
+		err = corruptionf("a value is nested more deeply than its column")
 	}
 	return levels, err
 }
 
-// decodeSmall decodes runs of values of up to 8 bits.
-func (c *column) decodeSmall(data []byte, bitWidth, count int) ([]byte, error) {
+// decodeRLEBytes decodes runs of values of up to 8 bits.
+func (c *column) decodeRLEBytes(data []byte, bitWidth, count int) ([]byte, error) {
 	data, total, err := checkRuns(data, bitWidth, count)
 	if err == nil {
 		err = c.reserve(total)
@@ -57,7 +57,7 @@ func (c *column) decodeSmall(data []byte, bitWidth, count int) ([]byte, error) {
 	}
 	out, err := (&rle.Encoding{BitWidth: bitWidth}).DecodeLevels(make([]byte, total), data)
 	if err != nil {
-		return nil, damageError{err}
+		return nil, corruptionError{err}
 	}
 	return out[:count], nil
 }
@@ -81,7 +81,7 @@ func (c *column) decodeIndexes(data []byte, count int) ([]int32, error) {
 	}
 	indexes, err := (&rle.Encoding{BitWidth: int(data[0])}).DecodeInt32(make([]int32, total), runs)
 	if err != nil {
-		return nil, damageError{err}
+		return nil, corruptionError{err}
 	}
 	return indexes[:count], nil
 }
@@ -118,15 +118,15 @@ func (c *column) decodeValues(encoding format.Encoding, data []byte, count int) 
 	case encoding == format.Plain:
 		return c.decodePlain(data, count)
 	case encoding == format.RLE && c.physical == format.Boolean:
-		if data, _, err = cutSized(data); err == nil {
-			out.data, err = c.decodeSmall(data, 1, count)
+		if data, _, err = cutLengthPrefixed(data); err == nil {
+			out.data, err = c.decodeRLEBytes(data, 1, count)
 		}
 	case encoding == format.ByteStreamSplit && c.width > 0:
 		if int64(len(data)) != int64(count)*int64(c.width) {
 			return out, errShortPage
 		}
 		if out.data, err = parquet.ByteStreamSplit.DecodeFixedLenByteArray(nil, data, c.width); err != nil {
-			err = damageError{err}
+			err = corruptionError{err}
 		}
 	case encoding == format.DeltaBinaryPacked && (c.physical == format.Int32 || c.physical == format.Int64):
 		var numbers []int64
@@ -167,7 +167,7 @@ func (c *column) decodePlain(data []byte, count int) (values, error) {
 		}
 		out.offsets, out.prefix = make([]uint32, count+1), 4
 		for i := range count {
-			_, rest, err := cutSized(data[out.offsets[i]:])
+			_, rest, err := cutLengthPrefixed(data[out.offsets[i]:])
 			if err != nil {
 				return out, err
 			}
@@ -190,7 +190,7 @@ func (c *column) decodeDeltas(data []byte, count int) (numbers []int64, rest []b
 		return nil, nil, err
 	}
 	if numbers, err = parquet.DeltaBinaryPacked.DecodeInt64(nil, data); err != nil {
-		return nil, nil, damageError{err}
+		return nil, nil, corruptionError{err}
 	}
 	return numbers, rest, nil
 }

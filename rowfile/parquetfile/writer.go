@@ -33,7 +33,7 @@ type Writer struct {
 	members    map[string]*memberStats // by lower-case name, because SQL engines can't tell "id" from "ID"
 	documents  int64
 	hasRest    bool // a member has no column of its own, and goes to layout.Rest
-	groupBytes int
+	groupBytes int  // rowGroupBytes, except in tests
 }
 
 // NewWriter starts a file. An empty tempDir is the temporary folder of the system.
@@ -154,7 +154,7 @@ func (w *Writer) table() *table {
 		if c.nullIsAbsent {
 			t.layout.Absent = append(t.layout.Absent, s.name)
 		}
-		needsRest = needsRest || c.nullIsAbsent && s.nulls > 0 || s.kind == kindDouble && s.oddDigits
+		needsRest = needsRest || c.nullIsAbsent && s.nulls > 0 || s.kind == kindDouble && s.nonCanonicalNumber
 		t.columns[s.name], group[s.name] = c, parquet.Optional(nodeOf(s.kind))
 	}
 	slices.Sort(t.layout.Absent)

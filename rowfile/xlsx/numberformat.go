@@ -23,7 +23,7 @@ const (
 // numberFormat is what the format of a cell says about the meaning of its number.
 type numberFormat struct {
 	date, time, duration bool
-	digits               string // the pattern of a code such as a postcode: 00000
+	digits               string // the zero-padding pattern of a code, such as 00000 for a postcode
 }
 
 func (w *Workbook) loadStyles(part string) error {
@@ -36,7 +36,7 @@ func (w *Workbook) loadStyles(part string) error {
 		return s.eachChild(func(e xml.StartElement) (err error) {
 			switch id := attribute(e, "numFmtId"); {
 			case len(ids)+len(custom) >= maxStyles || s.decoder.InputOffset() > maxStyleBytes:
-				return damagef("it has too many styles")
+				return corruptionf("it has too many styles")
 			case e.Name.Local == "xf":
 				ids = append(ids, id)
 			case e.Name.Local == "numFmt":
@@ -76,11 +76,11 @@ var codePattern = regexp.MustCompile(`^0[0 -]*0$`)
 // parseFormat reads the first section of a format, which is the one for positive numbers.
 func parseFormat(code string) (format numberFormat, err error) {
 	if len(code) > maxFormatBytes {
-		return format, damagef("a number format has %d bytes", len(code))
+		return format, corruptionf("a number format has %d bytes", len(code))
 	}
 	defer func() { // the parser can panic on a malformed format
 		if recover() != nil {
-			err = damagef("the number format %q can't be read", code)
+			err = corruptionf("the number format %q can't be read", code)
 		}
 	}()
 	parser := nfp.NumberFormatParser()

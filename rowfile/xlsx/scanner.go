@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxText bounds a token of XML and the text of a cell. A cell of Excel has at most 32,767 characters.
-	maxText  = 1 << 20
-	maxDepth = 64
+	// maxTextBytes bounds a token of XML and the text of a cell. A cell of Excel has at most 32,767 characters.
+	maxTextBytes = 1 << 20
+	maxDepth     = 64
 )
 
 // scanner reads the XML of a part. It adds the limits that encoding/xml lacks.
@@ -27,7 +27,7 @@ type scanner struct {
 	hasRoot bool
 }
 
-func (w *Workbook) scan(part string) (*scanner, error) {
+func (w *Workbook) newScanner(part string) (*scanner, error) {
 	in, err := w.open(part)
 	if err != nil {
 		return nil, err
@@ -38,8 +38,8 @@ func (w *Workbook) scan(part string) (*scanner, error) {
 }
 
 func (s *scanner) Read(p []byte) (n int, err error) {
-	if s.pending > maxText {
-		err = damagef("its part %q has a text or a tag of more than %d bytes", s.part, maxText)
+	if s.pending > maxTextBytes {
+		err = corruptionf("its part %q has a text or a tag of more than %d bytes", s.part, maxTextBytes)
 	} else {
 		n, err = s.in.Read(p)
 	}
@@ -60,12 +60,12 @@ func (s *scanner) token() (xml.Token, error) {
 	case err == io.EOF && s.hasRoot:
 		return nil, io.EOF
 	case err != nil:
-		return nil, damagef("its part %q is not XML: %v", s.part, err)
+		return nil, corruptionf("its part %q is not XML: %v", s.part, err)
 	}
 	switch token.(type) {
 	case xml.StartElement:
 		if s.depth, s.hasRoot = s.depth+1, true; s.depth > maxDepth {
-			return nil, damagef("its part %q is nested too deeply", s.part)
+			return nil, corruptionf("its part %q is nested too deeply", s.part)
 		}
 	case xml.EndElement:
 		s.depth--
@@ -104,8 +104,8 @@ func (s *scanner) appendText(dst []byte) ([]byte, error) {
 			return nil, err
 		}
 		if text, ok := token.(xml.CharData); ok {
-			if dst = append(dst, text...); len(dst) > maxText {
-				return nil, damagef("a cell has more than %d bytes", maxText)
+			if dst = append(dst, text...); len(dst) > maxTextBytes {
+				return nil, corruptionf("a cell has more than %d bytes", maxTextBytes)
 			}
 		}
 	}

@@ -22,15 +22,15 @@ type Kind string
 
 // Kinds of cells. Dates, times and durations have the text of ISO 8601.
 const (
-	Text      Kind = "text"
-	Number    Kind = "number"
-	Boolean   Kind = "boolean"
-	Date      Kind = "date"
-	Time      Kind = "time"
-	Timestamp Kind = "timestamp"
-	Duration  Kind = "duration"
-	Failure   Kind = "error"   // as #DIV/0!
-	Formula   Kind = "formula" // whose result the workbook has not stored; the text is the formula
+	Text       Kind = "text"
+	Number     Kind = "number"
+	Boolean    Kind = "boolean"
+	Date       Kind = "date"
+	Time       Kind = "time"
+	Timestamp  Kind = "timestamp"
+	Duration   Kind = "duration"
+	ErrorValue Kind = "error"   // such as #DIV/0!
+	Formula    Kind = "formula" // a formula without a stored result; the text is the formula
 )
 
 // Cell is a cell that is not empty.
@@ -38,7 +38,7 @@ type Cell struct {
 	Column int // from 0
 	Kind   Kind
 	Text   string // a number or a boolean as JSON
-	Note   string // completes a warning about a cell whose value may be misleading
+	Note   string // why the value may be misleading, worded to follow the cell's name in a warning
 }
 
 // Row is a row that is not empty. Its cells are in the order of their columns.
@@ -51,13 +51,13 @@ type Row struct {
 type Rows struct {
 	workbook *Workbook
 	scanner  *scanner
-	number   int
-	stored   []byte
+	number   int    // the number of the current row
+	stored   []byte // reused buffer for the raw value of a cell
 }
 
 // Rows starts reading a sheet.
 func (w *Workbook) Rows(sheet Sheet) (*Rows, error) {
-	s, err := w.scan(sheet.part)
+	s, err := w.newScanner(sheet.part)
 	return &Rows{workbook: w, scanner: s}, err
 }
 
@@ -75,7 +75,7 @@ func (r *Rows) Next() (Row, error) {
 		if text := attribute(e, "r"); text != "" {
 			n, err := strconv.ParseInt(text, 10, 32)
 			if number = int(n); err != nil || number <= r.number {
-				return Row{}, damagef("row %.20q follows row %d", text, r.number)
+				return Row{}, corruptionf("row %.20q follows row %d", text, r.number)
 			}
 		}
 		r.number = number
@@ -96,7 +96,7 @@ func (r *Rows) readCells() (cells []Cell, err error) {
 			next, _ = parseCellName(name)
 		}
 		if next <= column || next >= maxColumns {
-			return damagef("cell %.20q of row %d is out of place", attribute(e, "r"), r.number)
+			return corruptionf("cell %.20q of row %d is out of place", attribute(e, "r"), r.number)
 		}
 		column = next
 		cell, err := r.readCell(e, column)
@@ -142,14 +142,15 @@ func (r *Rows) readCell(start xml.StartElement, column int) (Cell, error) {
 	}
 	cell, ok, err := r.workbook.cellOf(kind, attribute(start, "s"), stored)
 	if err == nil && !ok {
-		err = damagef("cell %s holds %.40q, which does not fit its type or style", CellName(column, r.number), stored)
+		err = corruptionf("cell %s holds %.40q, which does not fit its type or style", CellName(column, r.number), stored)
 	}
-	if formula != nil && stored == "0" && r.workbook.stale {
+	if formula != nil && stored == "0" && r.workbook.needsRecalculation {
 		cell.Note = "has a formula with the result 0, which may never have been computed; open the workbook in a spreadsheet program and save it again"
 	}
 	return cell, err
 }
 
+// cellOf decodes a raw value according to the cell's XML attributes t (kind) and s (style). ok is false if the value or the style is invalid.
 func (w *Workbook) cellOf(kind, style, stored string) (cell Cell, ok bool, err error) {
 	switch kind {
 	case "s":
@@ -163,7 +164,7 @@ func (w *Workbook) cellOf(kind, style, stored string) (cell Cell, ok bool, err e
 		b, err := strconv.ParseBool(stored)
 		return Cell{Kind: Boolean, Text: strconv.FormatBool(b)}, err == nil, nil
 	case "e":
-		return Cell{Kind: Failure, Text: stored, Note: "holds an error, which is imported as text"}, true, nil
+		return Cell{Kind: ErrorValue, Text: stored, Note: "holds an error, which is imported as text"}, true, nil
 	case "d":
 		return isoCell(stored), true, nil
 	case "", "n":
@@ -208,7 +209,7 @@ func CellName(column, row int) string {
 	return name
 }
 
-// Range is a rectangle of cells, with its edges. Columns count from 0, and rows from 1.
+// Range is a rectangle of cells with inclusive bounds. Columns count from 0, and rows from 1.
 type Range struct{ Left, Top, Right, Bottom int }
 
 var mergeTag = regexp.MustCompile(`^(?:[\w.-]+:)?mergeCell\s[^>]*?\bref\s*=\s*["']([A-Z]{1,3}\d{1,9}):([A-Z]{1,3}\d{1,9})["']`)

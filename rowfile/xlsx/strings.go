@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 )
 
-// maxStringMemory is how many bytes of shared strings, and as many of their offsets, stay in memory.
+// maxStringMemory limits the bytes of shared strings in memory. The same limit applies separately to their offsets.
 const maxStringMemory = 16 << 20
 
 // sharedStrings holds the texts to which cells refer by number.
@@ -18,7 +18,7 @@ type sharedStrings struct {
 	count       int64
 }
 
-func newSharedStrings(temp Temp, memory int) sharedStrings {
+func newSharedStrings(temp TempStorage, memory int) sharedStrings {
 	return sharedStrings{texts: spillBuffer{temp: temp, limit: memory}, ends: spillBuffer{temp: temp, limit: memory}}
 }
 
@@ -60,10 +60,10 @@ func (s *sharedStrings) get(index int64) (string, error) {
 
 func (s *sharedStrings) close() error { return errors.Join(s.texts.close(), s.ends.close()) }
 
-// spillBuffer keeps its first bytes in memory, because the first strings are
-// used most. A read must not span more than one write.
+// spillBuffer is an append-only buffer that spills to a temporary file. It keeps its first bytes in memory, because the first
+// strings are used most. A read must not span more than one write.
 type spillBuffer struct {
-	temp  Temp
+	temp  TempStorage
 	limit int
 	size  int64
 	head  []byte

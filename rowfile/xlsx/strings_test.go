@@ -10,7 +10,7 @@ import (
 func TestSharedStringsSpillToAFile(t *testing.T) {
 	t.Parallel()
 	const memory = 100
-	s := newSharedStrings(Temp{Dir: t.TempDir(), Reserve: func(int) error { return nil }}, memory)
+	s := newSharedStrings(TempStorage{Dir: t.TempDir(), Reserve: func(int) error { return nil }}, memory)
 	text := func(i int64) string { return strings.Repeat(fmt.Sprint(i), int(i%7)) }
 	for i := range int64(1000) {
 		if err := s.add([]byte(text(i))); err != nil {
@@ -33,7 +33,7 @@ func TestSharedStringsSpillToAFile(t *testing.T) {
 func TestSharedStringsAskForDiskSpace(t *testing.T) {
 	t.Parallel()
 	full := errors.New("full")
-	s := newSharedStrings(Temp{Dir: t.TempDir(), Reserve: func(int) error { return full }}, 8)
+	s := newSharedStrings(TempStorage{Dir: t.TempDir(), Reserve: func(int) error { return full }}, 8)
 	if err := s.add([]byte("in memory")); err != nil {
 		t.Fatal(err)
 	}

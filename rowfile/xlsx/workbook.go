@@ -35,23 +35,23 @@ type Sheet struct {
 type Workbook struct {
 	Sheets []Sheet
 
-	parts    Parts
-	strings  sharedStrings
-	styles   []numberFormat // by the style of a cell
-	date1904 bool           // dates count days from 1904, not from 1900
-	stale    bool           // the file asks for a recalculation on load, so stored results of formulas may be wrong
+	parts              Parts
+	strings            sharedStrings
+	styles             []numberFormat // by the style of a cell
+	date1904           bool           // dates count days from 1904, not from 1900
+	needsRecalculation bool           // the file asks for a recalculation on load, so stored results of formulas may be wrong
 }
 
 type relationship struct{ kind, part string }
 
-// Temp is the place for temporary files.
-type Temp struct {
+// TempStorage is the place for temporary files.
+type TempStorage struct {
 	Dir     string
 	Reserve func(bytes int) error // called before each write
 }
 
 // Open reads the list of sheets, the styles and the shared strings.
-func Open(parts Parts, temp Temp) (*Workbook, error) {
+func Open(parts Parts, temp TempStorage) (*Workbook, error) {
 	w := &Workbook{parts: parts, strings: newSharedStrings(temp, maxStringMemory)}
 	if err := w.load(); err != nil {
 		return nil, errors.Join(err, w.Close())
@@ -78,15 +78,15 @@ func (w *Workbook) load() error {
 		case "workbookPr":
 			w.date1904 = w.date1904 || isTrue(attribute(e, "date1904"))
 		case "calcPr":
-			w.stale = isTrue(attribute(e, "fullCalcOnLoad"))
+			w.needsRecalculation = isTrue(attribute(e, "fullCalcOnLoad"))
 		case "sheet":
 			target, ok := related[attribute(e, "id")]
 			if !ok && attribute(e, "id") != "" { // modules of macros have no part
-				return damagef("sheet %q has no content", attribute(e, "name"))
+				return corruptionf("sheet %q has no content", attribute(e, "name"))
 			}
 			if target.kind == "worksheet" {
 				if taken[strings.ToLower(target.part)] {
-					return damagef("two sheets have the part %q", target.part)
+					return corruptionf("two sheets have the part %q", target.part)
 				}
 				taken[strings.ToLower(target.part)] = true
 				hidden := strings.HasSuffix(strings.ToLower(attribute(e, "state")), "hidden")
@@ -115,7 +115,7 @@ func (w *Workbook) relationships(sourcePart string) (map[string]relationship, er
 				part = path.Join(folder, part)
 			}
 			if len(part) > 1000 {
-				return damagef("the name of a part has %d bytes", len(part))
+				return corruptionf("the name of a part has %d bytes", len(part))
 			}
 			related[attribute(e, "Id")] = relationship{path.Base(attribute(e, "Type")), part}
 		}
@@ -137,14 +137,14 @@ func partOf(related map[string]relationship, kind string) (part string) {
 func (w *Workbook) open(part string) (io.Reader, error) {
 	in, err := w.parts(part)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, damagef("its part %q is missing", part)
+		return nil, corruptionf("its part %q is missing", part)
 	}
 	return in, err
 }
 
 // eachElement calls visit at each start tag of a part that has at most limit bytes.
 func (w *Workbook) eachElement(part string, limit int64, visit func(*scanner, xml.StartElement) error) error {
-	s, err := w.scan(part)
+	s, err := w.newScanner(part)
 	for err == nil {
 		var e xml.StartElement
 		if e, err = s.nextElement(); err == io.EOF {
@@ -159,7 +159,7 @@ func (w *Workbook) eachElement(part string, limit int64, visit func(*scanner, xm
 	return err
 }
 
-func damagef(format string, args ...any) error {
+func corruptionf(format string, args ...any) error {
 	return fmt.Errorf("the workbook is damaged: %s; open it in a spreadsheet program and save it again", fmt.Sprintf(format, args...))
 }
 

@@ -5,9 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// Final checks an auction result that a location reports as final. It must be the highest bid, committed at any location, with a
+// CheckAuctionResult checks an auction result that a location reports as final. It must be the highest bid, committed at any location, with a
 // stamp up to that of the earliest seal, the operation that closes the auction.
-func (l *Ledger) Final(site, collection, key string, amount int64) {
+func (l *Ledger) CheckAuctionResult(site, collection, key string, amount int64) {
 	var bids []event
 	var seal clock.Stamp
 	for p, events := range l.docs {

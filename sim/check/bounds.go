@@ -42,9 +42,9 @@ func recordSuccession(l *Ledger, e *Entry, c *codec.Change) {
 	}
 }
 
-// Sum returns the value of a bounded counter and each origin's escrow as of vector v. It counts all changes, including
+// CounterState returns the value of a bounded counter and each origin's escrow as of vector v. It counts all changes, including
 // those made while the document was removed.
-func Sum(l *Ledger, name string, generation uint32, key, field string, v clock.Vector) (sum int64, rights map[clock.Origin]int64) {
+func CounterState(l *Ledger, name string, generation uint32, key, field string, v clock.Vector) (sum int64, escrow map[clock.Origin]int64) {
 	direct := map[clock.Origin]int64{}
 	for _, e := range l.docs[place{collection{"", name, generation}, key}] {
 		o := e.entry.Stamp.Origin
@@ -57,11 +57,11 @@ func Sum(l *Ledger, name string, generation uint32, key, field string, v clock.V
 			direct[o], direct[e.op.To] = direct[o]-e.op.Number, direct[e.op.To]+e.op.Number
 		}
 	}
-	rights = map[clock.Origin]int64{}
+	escrow = map[clock.Origin]int64{}
 	for o, n := range direct {
-		rights[successorOf(l, o, v)] += n
+		escrow[successorOf(l, o, v)] += n
 	}
-	return sum, rights
+	return sum, escrow
 }
 
 // successorOf returns the origin that holds the escrow of o as of vector v.
@@ -81,8 +81,8 @@ func successorOf(l *Ledger, o clock.Origin, v clock.Vector) clock.Origin {
 	return o
 }
 
-// checkBounds checks the counters that an entry changes, after a location has applied it. It skips a location for which
-// beyondEnds holds, because that location is no longer a member.
+// checkBounds checks the counters that an entry changes, after a location has applied it; h is that location's state. It skips
+// a location for which hasDiscardedEntries holds, because that location is no longer a member.
 func checkBounds(l *Ledger, site string, h *holding, e *Entry) {
 	for i := range e.Changes {
 		c := &e.Changes[i]
@@ -90,10 +90,10 @@ func checkBounds(l *Ledger, site string, h *holding, e *Entry) {
 			continue
 		}
 		for _, b := range l.bounds {
-			if b.collection != c.Collection || beyondEnds(l, h.vector) {
+			if b.collection != c.Collection || hasDiscardedEntries(l, h.vector) {
 				continue
 			}
-			sum, rights := Sum(l, c.Collection, c.Generation, c.Key, b.field, h.vector)
+			sum, rights := CounterState(l, c.Collection, c.Generation, c.Key, b.field, h.vector)
 			if sum < b.minimum {
 				l.Fail(Bounds, site, "%s.%s of %s is %d after %s", b.collection, b.field, c.Key, sum, e.Stamp)
 			}
@@ -106,8 +106,8 @@ func checkBounds(l *Ledger, site string, h *holding, e *Entry) {
 	}
 }
 
-// beyondEnds reports whether v includes entries that an eviction has cut from the end of a log.
-func beyondEnds(l *Ledger, v clock.Vector) bool {
+// hasDiscardedEntries reports whether v includes entries that an eviction has cut from the end of a log.
+func hasDiscardedEntries(l *Ledger, v clock.Vector) bool {
 	for _, row := range v {
 		if end, closed := l.ends[row.Origin]; closed && row.Time > end {
 			return true

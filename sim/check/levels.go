@@ -6,9 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Fresh checks a read with bounded staleness: the location must have every write that was acknowledged at least age
+// CheckStaleness checks a read with bounded staleness: the location must have every write that was acknowledged at least age
 // microseconds ago.
-func (l *Ledger) Fresh(site string, age int64) {
+func (l *Ledger) CheckStaleness(site string, age int64) {
 	v := l.site(site).vector
 	for _, o := range l.origins() {
 		log := l.logs[o]
@@ -26,12 +26,12 @@ func (l *Ledger) Fresh(site string, age int64) {
 	}
 }
 
-// Everywhere checks a location's assertion that every member has v on disk.
-func (l *Ledger) Everywhere(site string, v clock.Vector) { l.everywhere(Staleness, site, v) }
+// CheckOnAllMembers checks a location's assertion that every member has v on disk.
+func (l *Ledger) CheckOnAllMembers(site string, v clock.Vector) { l.everywhere(Staleness, site, v) }
 
-// Copies checks a location's assertion that a write is on the disks of at least that many locations. A disk that was rolled
+// CheckCopies checks a location's assertion that a write is on the disks of at least that many locations. A disk that was rolled
 // back counts with its earlier content, because the others cannot know of the loss before its location restarts.
-func (l *Ledger) Copies(site string, written clock.Row, copies int) {
+func (l *Ledger) CheckCopies(site string, written clock.Row, copies int) {
 	holders := map[string]bool{}
 	for nameAndOrigin, h := range l.sites {
 		if max(h.durable.At(written.Origin), h.before.At(written.Origin)) >= written.Time {

@@ -16,10 +16,10 @@ func TestCopiesOnADiskThatWasSetBack(t *testing.T) {
 	l.Durable(a, clock.VectorOf(one))
 	l.Durable(b, clock.VectorOf(both))
 	l.Restarted(b, 2, clock.VectorOf(clock.Row{Origin: 1, Time: 2}), false)
-	if l.Copies(a, both, 2); l.Count != 0 {
+	if l.CheckCopies(a, both, 2); l.Count != 0 {
 		t.Errorf("a write that was at both locations: %v", l.Violations)
 	}
-	if l.Copies(a, one, 2); l.Count != 1 {
+	if l.CheckCopies(a, one, 2); l.Count != 1 {
 		t.Errorf("a write that was never at b: %d violations", l.Count)
 	}
 }

@@ -15,10 +15,10 @@ type StreamBatch struct {
 	Messages []string
 }
 
-// MessagesShown compares a location's stream at vector v with the published messages, in any order of batches. No message may be lost,
+// StreamContents compares a location's stream at vector v with the published messages, in any order of batches. No message may be lost,
 // duplicated or invented, and each producer's messages must be in order. Messages stamped at or before keptSince (Unix milliseconds) may
 // be gone, and a truncation removes those with earlier stamps.
-func MessagesShown(l *Ledger, site, name string, generation uint32, v clock.Vector, keptSince int64, shown []StreamBatch) {
+func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vector, keptSince int64, shown []StreamBatch) {
 	coll := collection{"", name, generation}
 	var truncatedAt clock.Stamp
 	for _, e := range l.trunc[coll] {
@@ -63,9 +63,9 @@ type KeyedMessage struct {
 	Key, Payload string
 }
 
-// LatestShown compares a location's compacted stream at vector v with the published messages. The last message of each key, by stamp, must
+// CompactedContents compares a location's compacted stream at vector v with the published messages. The last message of each key, by stamp, must
 // match.
-func LatestShown(l *Ledger, site, name string, generation uint32, v clock.Vector, shown []KeyedMessage) {
+func CompactedContents(l *Ledger, site, name string, generation uint32, v clock.Vector, shown []KeyedMessage) {
 	coll := collection{"", name, generation}
 	var published []KeyedMessage
 	for _, e := range l.published[coll] {
@@ -76,7 +76,7 @@ func LatestShown(l *Ledger, site, name string, generation uint32, v clock.Vector
 			}
 		}
 	}
-	want, got := latest(published), latest(shown)
+	want, got := latestPayloads(published), latestPayloads(shown)
 	for _, m := range published {
 		if got[m.Key] != want[m.Key] {
 			l.Fail(Delivery, site, "the stream %s shows %q as the last message of %s, want %q", name, got[m.Key], m.Key, want[m.Key])
@@ -85,7 +85,7 @@ func LatestShown(l *Ledger, site, name string, generation uint32, v clock.Vector
 	}
 }
 
-func latest(list []KeyedMessage) map[string]string {
+func latestPayloads(list []KeyedMessage) map[string]string {
 	last, out := map[string]KeyedMessage{}, map[string]string{}
 	for _, m := range list {
 		if old := last[m.Key]; !m.Stamp.Less(old.Stamp) && (m.Stamp != old.Stamp || m.Index >= old.Index) {

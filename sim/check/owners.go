@@ -12,20 +12,20 @@ import (
 // which location owns what, or of how ownership moves.
 type exclusiveRule struct {
 	collection string
-	subject    func(c *codec.Change) string // what is written exclusively, "" for nothing
+	resourceOf func(c *codec.Change) string // the document key or unique value that a change writes; "" for none
 	declared   []clock.Stamp                // one for each location that created the collection
-	last       map[string]*Entry            // the latest write, by result of subject
+	last       map[string]*Entry            // the latest write of each resource
 	exempt     map[string]bool              // by value and document: assigned by a location that had not seen every declaration
 }
 
 // Strong makes the ledger check that no two writes of one document are concurrent.
 func (l *Ledger) Strong(collection string) {
-	l.owned = append(l.owned, &exclusiveRule{collection: collection, last: map[string]*Entry{}, subject: func(c *codec.Change) string { return c.Key }})
+	l.owned = append(l.owned, &exclusiveRule{collection: collection, last: map[string]*Entry{}, resourceOf: func(c *codec.Change) string { return c.Key }})
 }
 
 // Unique makes the ledger check that no two writes that assign the same value to a field are concurrent.
 func (l *Ledger) Unique(collection, field string) {
-	l.owned = append(l.owned, &exclusiveRule{collection: collection, last: map[string]*Entry{}, subject: func(c *codec.Change) string { return assignedValue(c, field) }})
+	l.owned = append(l.owned, &exclusiveRule{collection: collection, last: map[string]*Entry{}, resourceOf: func(c *codec.Change) string { return assignedValue(c, field) }})
 }
 
 // assignedValue returns the value that a change assigns to a field, as JSON.
@@ -63,18 +63,18 @@ func (l *Ledger) checkExclusive(site string, e *Entry) {
 			if c.Collection != o.collection {
 				continue
 			}
-			written := o.subject(c)
+			written := o.resourceOf(c)
 			if written == "" || l.Beyond(e) { // the location does not know yet that it was evicted, and no other will apply this
 				continue
 			}
 			before := o.last[written]
-			if !o.binds(e) {
+			if !o.appliesTo(e) {
 				if o.exempt == nil {
 					o.exempt = map[string]bool{}
 				}
 				o.exempt[written+" "+c.Key] = true
 			}
-			if o.last[written] = e; before == nil || before == e || before.lost || l.Beyond(before) || !o.binds(e) || !o.binds(before) {
+			if o.last[written] = e; before == nil || before == e || before.lost || l.Beyond(before) || !o.appliesTo(e) || !o.appliesTo(before) {
 				continue
 			}
 			if !e.Seen.Covers(before.Stamp) {
@@ -84,8 +84,8 @@ func (l *Ledger) checkExclusive(site string, e *Entry) {
 	}
 }
 
-// binds reports whether the rule applies to e, which it does if e has seen every declaration.
-func (o *exclusiveRule) binds(e *Entry) bool {
+// appliesTo reports whether the rule applies to e, which it does if e has seen every declaration.
+func (o *exclusiveRule) appliesTo(e *Entry) bool {
 	for _, s := range o.declared {
 		if !e.Seen.Covers(s) {
 			return false
@@ -94,14 +94,14 @@ func (o *exclusiveRule) binds(e *Entry) bool {
 	return true
 }
 
-// Duplicate checks two documents that have the same unique value at a location. That is allowed only if a location assigned the
+// CheckDuplicate checks two documents that have the same unique value at a location. That is allowed only if a location assigned the
 // value before it had seen every declaration.
-func (l *Ledger) Duplicate(site, collection, value, key, other string) {
+func (l *Ledger) CheckDuplicate(site, collection, value, key, other string) {
 	for _, o := range l.owned {
 		if o.exempt[value+" "+key] || o.exempt[value+" "+other] {
 			continue
 		}
-		if e := o.last[value]; o.collection == collection && e != nil && o.binds(e) && l.site(site).vector.Covers(e.Stamp) {
+		if e := o.last[value]; o.collection == collection && e != nil && o.appliesTo(e) && l.site(site).vector.Covers(e.Stamp) {
 			l.Fail(Ownership, site, "two documents of %s show %s", collection, value)
 		}
 	}

@@ -25,23 +25,23 @@ type linkedDocument struct {
 	requiredParents []string // parents without which it is hidden
 }
 
-// Linked checks all documents that a location shows in collections with references. shown maps their ids to their
+// CheckReferences checks all documents that a location shows in collections with references. shown maps their ids to their
 // texts.
-func (l *Ledger) Linked(site string, links []Link, shown map[string]string, v clock.Vector) {
+func (l *Ledger) CheckReferences(site string, links []Link, shown map[string]string, v clock.Vector) {
 	for _, id := range slices.Sorted(maps.Keys(shown)) {
 		doc, err := value.Parse([]byte(shown[id]), value.DefaultLimits)
 		if err != nil {
 			l.Fail(References, site, "%s: %v", id, err)
 			return
 		}
-		for _, parent := range targets(links, id, doc, false) {
+		for _, parent := range parentsOf(links, id, doc, false) {
 			if _, exists := shown[parent]; !exists {
 				l.Fail(References, site, "shows %s %s, and not %s", id, shown[id], parent)
 				return
 			}
 		}
 	}
-	want := visible(l, links, v)
+	want := visibleDocuments(l, links, v)
 	ids := maps.Clone(want)
 	maps.Copy(ids, shown)
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
@@ -52,8 +52,8 @@ func (l *Ledger) Linked(site string, links []Link, shown map[string]string, v cl
 	}
 }
 
-// targets lists the documents that a document refers to. With required, it lists only those without which it is hidden.
-func targets(links []Link, id string, doc value.Value, required bool) (out []string) {
+// parentsOf lists the documents that a document refers to. With required, it lists only those without which it is hidden.
+func parentsOf(links []Link, id string, doc value.Value, required bool) (out []string) {
 	collection, _, _ := strings.Cut(id, "/")
 	for _, link := range links {
 		to, _ := doc.Get(link.Field)
@@ -65,9 +65,9 @@ func targets(links []Link, id string, doc value.Value, required bool) (out []str
 	return out
 }
 
-// visible computes the documents that must be visible at vector v: the existing ones that are not hidden with a parent,
+// visibleDocuments computes the documents that must be visible at vector v: the existing ones that are not hidden with a parent,
 // and the removed ones that a visible document refers to.
-func visible(l *Ledger, links []Link, v clock.Vector) map[string]string {
+func visibleDocuments(l *Ledger, links []Link, v clock.Vector) map[string]string {
 	all := map[string]linkedDocument{}
 	for p := range l.docs {
 		if p.site != "" || !slices.ContainsFunc(links, func(link Link) bool { return link.From == p.name || link.To == p.name }) {
@@ -78,7 +78,7 @@ func visible(l *Ledger, links []Link, v clock.Vector) map[string]string {
 			continue
 		}
 		doc, id := root.members(nil, crdt.Declarations{}), p.name+"/"+p.key
-		all[id] = linkedDocument{string(value.AppendJSON(nil, doc)), exists, targets(links, id, doc, false), targets(links, id, doc, true)}
+		all[id] = linkedDocument{string(value.AppendJSON(nil, doc)), exists, parentsOf(links, id, doc, false), parentsOf(links, id, doc, true)}
 	}
 	out := map[string]string{}
 	for id, d := range all {

@@ -10,13 +10,13 @@ import (
 // Sales is the sequential reference model of a pipeline that sums sales in windows.
 type Sales struct {
 	window     int64 // milliseconds
-	perSite    bool  // each origin has windows of its own
+	perOrigin  bool  // each origin has windows of its own
 	lateShop   string
-	sold       map[saleGroup]saleSum
+	wantRows   map[saleGroup]saleSum
 	rows       map[saleGroup]saleSum
 	invalidRow string // a malformed or duplicate row
 	late       uint64 // sales that may come too late
-	counted    uint64 // the late sales that rows include
+	lateInRows uint64 // the late sales that rows include
 }
 
 type saleGroup struct {
@@ -28,12 +28,12 @@ type saleSum struct{ N, Sum int64 }
 
 // NewSales returns an empty model. The sales of lateShop may arrive after their window has closed. They are then counted as late
 // and not summed.
-func NewSales(window int64, perSite bool, lateShop string) *Sales {
-	return &Sales{window: window, perSite: perSite, lateShop: lateShop, sold: map[saleGroup]saleSum{}, rows: map[saleGroup]saleSum{}}
+func NewSales(window int64, perOrigin bool, lateShop string) *Sales {
+	return &Sales{window: window, perOrigin: perOrigin, lateShop: lateShop, wantRows: map[saleGroup]saleSum{}, rows: map[saleGroup]saleSum{}}
 }
 
-// Sold records a sale.
-func (s *Sales) Sold(at int64, text string) {
+// AddSale records a sale.
+func (s *Sales) AddSale(at int64, text string) {
 	var m struct {
 		At, Shop      string
 		Pieces, Price int64
@@ -46,14 +46,14 @@ func (s *Sales) Sold(at int64, text string) {
 		return
 	}
 	g := saleGroup{"all", m.Shop, at - at%s.window}
-	if s.perSite {
+	if s.perOrigin {
 		g.At = m.At
 	}
-	s.sold[g] = saleSum{s.sold[g].N + 1, s.sold[g].Sum + m.Pieces*m.Price}
+	s.wantRows[g] = saleSum{s.wantRows[g].N + 1, s.wantRows[g].Sum + m.Pieces*m.Price}
 }
 
-// Row records a result row of a location.
-func (s *Sales) Row(text string) {
+// AddRow records a result row of a location.
+func (s *Sales) AddRow(text string) {
 	var m struct {
 		saleGroup
 		saleSum
@@ -65,13 +65,13 @@ func (s *Sales) Row(text string) {
 		s.invalidRow = text + " and another row for its window"
 	}
 	if s.rows[m.saleGroup] = m.saleSum; m.Shop == s.lateShop {
-		s.counted += uint64(m.N)
+		s.lateInRows += uint64(m.N)
 	}
 }
 
 // Check compares the rows with the sales. late is the pipeline's count of late sales. At the end of a run every window must have a row, and
 // every sale of lateShop must be in a row or counted as late.
-func (s *Sales) Check(r *Report, site, pipeline string, late uint64, end bool) {
+func (s *Sales) Check(r *Report, site, pipeline string, late uint64, final bool) {
 	if s.invalidRow != "" {
 		r.Fail(Delivery, site, "the pipeline %s made %s", pipeline, s.invalidRow)
 	}
@@ -79,18 +79,18 @@ func (s *Sales) Check(r *Report, site, pipeline string, late uint64, end bool) {
 		return cmp.Or(cmp.Compare(a.Since, b.Since), cmp.Compare(a.At+a.Shop, b.At+b.Shop))
 	}
 	for _, g := range slices.SortedFunc(maps.Keys(s.rows), order) {
-		if want := s.sold[g]; s.rows[g] != want && g.Shop != s.lateShop {
+		if want := s.wantRows[g]; s.rows[g] != want && g.Shop != s.lateShop {
 			r.Fail(Delivery, site, "the pipeline %s made %+v for %+v, want %+v", pipeline, s.rows[g], g, want)
 			return
 		}
 	}
-	for _, g := range slices.SortedFunc(maps.Keys(s.sold), order) {
-		if _, exists := s.rows[g]; end && !exists {
-			r.Fail(Delivery, site, "the pipeline %s made nothing for %+v, want %+v", pipeline, g, s.sold[g])
+	for _, g := range slices.SortedFunc(maps.Keys(s.wantRows), order) {
+		if _, exists := s.rows[g]; final && !exists {
+			r.Fail(Delivery, site, "the pipeline %s made nothing for %+v, want %+v", pipeline, g, s.wantRows[g])
 			return
 		}
 	}
-	if s.counted+late > s.late || end && s.counted+late < s.late {
-		r.Fail(Delivery, site, "of %d old messages the pipeline %s has added up %d, and counted %d as late", s.late, pipeline, s.counted, late)
+	if s.lateInRows+late > s.late || final && s.lateInRows+late < s.late {
+		r.Fail(Delivery, site, "of %d old messages the pipeline %s has added up %d, and counted %d as late", s.late, pipeline, s.lateInRows, late)
 	}
 }

@@ -2,9 +2,9 @@ package check
 
 import "encoding/json"
 
-// Ordered reports whether a document's end is after its start, if it has both. It is an independent implementation of the
+// EndsAfterStart reports whether a document's end is after its start, if it has both. It is an independent implementation of the
 // check "end > start".
-func Ordered(text []byte) bool {
+func EndsAfterStart(text []byte) bool {
 	var doc struct{ Start, End *float64 }
 	if json.Unmarshal(text, &doc) != nil {
 		return false

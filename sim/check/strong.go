@@ -46,14 +46,14 @@ func (r *Registers) begin(document string, a *Access) *Access {
 	return a
 }
 
-// Wrote records the reply to a write.
-func (a *Access) Wrote() {
+// Complete records the reply to an operation. A read calls CompleteRead instead.
+func (a *Access) Complete() {
 	a.registers.clock++
 	a.end = a.registers.clock
 }
 
-// Found records the reply to a read.
-func (a *Access) Found(n int64) { a.value = n; a.Wrote() }
+// CompleteRead records the reply to a read.
+func (a *Access) CompleteRead(n int64) { a.value = n; a.Complete() }
 
 // Refused records that a write certainly had no effect.
 func (a *Access) Refused() { a.write = false }
@@ -69,7 +69,7 @@ func (r *Registers) Forget(document string) {
 }
 
 // Check reports each document whose history is not linearizable, and returns the number of operations checked.
-func (r *Registers) Check(report *Report) (answers uint64) {
+func (r *Registers) Check(report *Report) (checked uint64) {
 	model := porcupine.Model{
 		Init: func() any { return int64(0) },
 		Step: func(state, input, output any) (bool, any) {
@@ -91,7 +91,7 @@ func (r *Registers) Check(report *Report) (answers uint64) {
 				history = append(history, porcupine.Operation{Input: int64(0), Call: a.began, Output: a.value, Return: a.end})
 			}
 		}
-		answers += uint64(len(history))
+		checked += uint64(len(history))
 		if porcupine.CheckOperations(model, history) {
 			continue
 		}
@@ -99,7 +99,7 @@ func (r *Registers) Check(report *Report) (answers uint64) {
 		report.Fail(Linearizability, r.documents[document][0].site, "%s: no order explains %d operations; the last of them gave %v, asked at %d, answered at %d",
 			document, failing, history[failing-1].Output, history[failing-1].Call, history[failing-1].Return)
 	}
-	return answers
+	return checked
 }
 
 // shortestFailingPrefix sorts a history by reply time, and returns the length of its shortest prefix that is not

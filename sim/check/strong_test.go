@@ -14,23 +14,31 @@ func TestRegisters(t *testing.T) {
 		run  func(r *check.Registers)
 		ok   bool
 	}{
-		{"a read after a write", func(r *check.Registers) { r.Write("a", "d", 1).Wrote(); r.Read("b", "d").Found(1) }, true},
-		{"a read that is too old", func(r *check.Registers) { r.Write("a", "d", 1).Wrote(); r.Read("b", "d").Found(0) }, false},
+		{"a read after a write", func(r *check.Registers) { r.Write("a", "d", 1).Complete(); r.Read("b", "d").CompleteRead(1) }, true},
+		{"a read that is too old", func(r *check.Registers) { r.Write("a", "d", 1).Complete(); r.Read("b", "d").CompleteRead(0) }, false},
 		{"a read during a write", func(r *check.Registers) {
 			w := r.Write("a", "d", 1)
-			r.Read("b", "d").Found(0)
-			r.Read("b", "d").Found(1)
-			w.Wrote()
+			r.Read("b", "d").CompleteRead(0)
+			r.Read("b", "d").CompleteRead(1)
+			w.Complete()
 		}, true},
 		{"back in time", func(r *check.Registers) {
 			w := r.Write("a", "d", 1)
-			r.Read("b", "d").Found(1)
-			r.Read("c", "d").Found(0)
-			w.Wrote()
+			r.Read("b", "d").CompleteRead(1)
+			r.Read("c", "d").CompleteRead(0)
+			w.Complete()
 		}, false},
-		{"a write without an answer", func(r *check.Registers) { r.Write("a", "d", 1); r.Read("b", "d").Found(0); r.Read("b", "d").Found(1) }, true},
-		{"a refused write", func(r *check.Registers) { r.Write("a", "d", 1).Refused(); r.Read("b", "d").Found(1) }, false},
-		{"a lost home", func(r *check.Registers) { r.Write("a", "d", 1).Wrote(); r.Forget("d"); r.Read("b", "d").Found(0) }, true},
+		{"a write without an answer", func(r *check.Registers) {
+			r.Write("a", "d", 1)
+			r.Read("b", "d").CompleteRead(0)
+			r.Read("b", "d").CompleteRead(1)
+		}, true},
+		{"a refused write", func(r *check.Registers) { r.Write("a", "d", 1).Refused(); r.Read("b", "d").CompleteRead(1) }, false},
+		{"a lost home", func(r *check.Registers) {
+			r.Write("a", "d", 1).Complete()
+			r.Forget("d")
+			r.Read("b", "d").CompleteRead(0)
+		}, true},
 	} {
 		var r check.Registers
 		report := &check.Report{}

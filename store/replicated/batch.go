@@ -17,7 +17,7 @@ const (
 	deleteKind       = 0
 	setKind          = 1
 	deleteRangeKind  = 15
-	// maxBatchBytes leaves room for the position within the limit of the store.
+	// maxBatchBytes is the store's batch limit, less room for the Position that is added to each batch.
 	maxBatchBytes = 3<<30 - 1<<10
 )
 
@@ -26,7 +26,7 @@ var (
 	errReservedKey    = errors.New("keys that begin with 0xff are reserved in a replicated store")
 )
 
-// checkBatch refuses what a store could not apply or copy. Once in the log, such a batch would stop every machine.
+// checkBatch rejects a batch that a store could not apply or copy. Once in the raft log, such a batch would stop every machine.
 func checkBatch(data []byte) error {
 	if int64(len(data)) > maxBatchBytes {
 		return fmt.Errorf("%d bytes: %w", len(data), kv.ErrBatchTooLarge)

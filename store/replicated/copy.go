@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// A copy is a sequence of frames, each preceded by its length: the position, batches, and an empty frame.
-// It holds keys and values instead of files, so that each machine encrypts with its own data keys.
+// A copy is a full state transfer between machines. It is a sequence of length-prefixed frames: the Position, batches, and an
+// empty frame. It holds keys and values instead of files, so that each machine encrypts with its own data keys.
 
 var errPartial = errors.New("the store holds an unfinished copy; use that of another machine")
 
@@ -42,7 +42,7 @@ func SendCopy(store *pebble.DB, to io.Writer) (err error) {
 func sendBatches(store *pebble.DB, it kv.Iterator, to io.Writer) error {
 	for more := it.Next(); more; {
 		b := store.NewBatch()
-		for ; more && b.Len() < partBytes; more = it.Next() {
+		for ; more && b.Len() < maxPartBytes; more = it.Next() {
 			b.Set(it.Key(), it.Value())
 		}
 		data, err := pebble.TakeBatch(b)
@@ -56,8 +56,8 @@ func sendBatches(store *pebble.DB, it kv.Iterator, to io.Writer) error {
 	return nil
 }
 
-// ReceiveCopy replaces the contents of a store that no replica uses. It changes nothing unless the copy is of the group and
-// recent enough for the log. progress gets the bytes received so far.
+// ReceiveCopy replaces the contents of a store, which no Replica may be using. It changes nothing unless the copy belongs to
+// the raft group and the log can continue from it. progress is called with the bytes received so far.
 func ReceiveCopy(store *pebble.DB, log *Log, group uint64, from io.Reader, progress func(bytes int64)) error {
 	frame, err := readFrame(from)
 	if err != nil {
@@ -67,7 +67,7 @@ func ReceiveCopy(store *pebble.DB, log *Log, group uint64, from io.Reader, progr
 	if err != nil {
 		return err
 	}
-	if position.Group != group || !log.Continues(position) {
+	if position.Group != group || !log.CanReplayFrom(position) {
 		return fmt.Errorf("the copy is at index %d of group %x, from which the log of group %x cannot continue", position.Index, position.Group, group)
 	}
 	b := store.NewBatch()

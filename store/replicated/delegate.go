@@ -63,7 +63,7 @@ func (d *Delegate) Apply(b kv.Batch) (kv.Pending, error) {
 		d.end(err)
 		return nil, deposedError{err}
 	}
-	return committed{}, nil
+	return alreadyDurable{}, nil
 }
 
 // Close implements kv.DB. It leaves the store open.

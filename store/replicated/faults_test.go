@@ -105,7 +105,7 @@ func repeatAtOwner(ctx context.Context, m *machine, interval time.Duration, call
 func operate(w *writer, action int, target *machine) error {
 	switch action {
 	case 0:
-		return w.write(partBytes)
+		return w.write(maxPartBytes)
 	case 1, 2:
 		return w.handOver(target)
 	case 3:
@@ -136,7 +136,7 @@ var procedures = map[string]func(c *cluster) func(){
 	"claim":    func(c *cluster) func() { return c.machines[0].kill },
 	"handover": func(c *cluster) func() { return func() { _ = c.owner().handOver(c.machines[1]) } },
 	"append":   func(c *cluster) func() { return func() { _ = c.owner().write(0) } },
-	"parts":    func(c *cluster) func() { return func() { _ = c.owner().write(partBytes) } },
+	"parts":    func(c *cluster) func() { return func() { _ = c.owner().write(maxPartBytes) } },
 	"delegate": func(c *cluster) func() { return func() { _ = c.owner().lendTo(c.machines[1]) } },
 	"snapshot": func(c *cluster) func() { return func() { _ = c.machines[0].trim() } },
 	"copy": func(c *cluster) func() {

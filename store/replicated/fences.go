@@ -16,12 +16,12 @@ const fenceBytes = 8
 
 func encodeFence(grant uint64) []byte { return binary.BigEndian.AppendUint64(nil, grant) }
 
-// fences ends the delegates of one machine when the log reaches their revocation (a fence) or the end of the epoch.
-// The lock of the state machine guards it.
+// fences ends the delegates of one machine when the log reaches their revocation (a fence) or the end of the owner's epoch. The
+// lock of the state machine guards it.
 type fences struct {
 	// grants holds the grants of this epoch that were used here or revoked, by number. The value is nil after the fence.
-	grants  map[uint64]*Delegate
-	skipped uint64 // the last entry that the replica has not seen
+	grants      map[uint64]*Delegate
+	lastSkipped uint64 // index of the last log entry that the replica has skipped
 }
 
 func (f *fences) set(grant uint64, d *Delegate) {
@@ -31,12 +31,12 @@ func (f *fences) set(grant uint64, d *Delegate) {
 	f.grants[grant] = d
 }
 
-// register fails unless the fence of the token is still to come.
+// register records d as the user of a token. It fails if the token is from another epoch, is in use, or may have been revoked.
 func (f *fences) register(d *Delegate, token Token, epoch uint64) error {
 	switch other, known := f.grants[token.Number]; {
 	case epoch == 0 || token.Epoch != epoch:
 		return errEpochEnded
-	case token.LastIndex < f.skipped:
+	case token.LastIndex < f.lastSkipped:
 		return errFenceUnknown
 	case other != nil:
 		return errTokenUsed
@@ -61,7 +61,7 @@ func (f *fences) apply(data []byte) {
 
 func (f *fences) skipTo(index uint64) {
 	f.endAll(errFenceUnknown)
-	f.skipped = index
+	f.lastSkipped = index
 }
 
 func (f *fences) endEpoch() {

@@ -133,7 +133,7 @@ func FuzzReceiveCopy(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		store := openStore(t)
 		received := ReceiveCopy(store, log, testGroup, bytes.NewReader(data), func(int64) {})
-		if p, err := PositionOf(store); err != nil || log.Continues(p) != (received == nil) {
+		if p, err := PositionOf(store); err != nil || log.CanReplayFrom(p) != (received == nil) {
 			t.Errorf("the copy returned %v and left %+v, %v", received, p, err)
 		}
 	})

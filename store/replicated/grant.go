@@ -15,10 +15,10 @@ type Token struct {
 	Epoch     uint64 `json:"epoch"`
 	Number    uint64 `json:"number"`    // unique within the epoch
 	Start     Commit `json:"start"`     // covers the batches of earlier writers
-	LastIndex uint64 `json:"lastIndex"` // of the log at the time of the grant; the fence comes after it
+	LastIndex uint64 `json:"lastIndex"` // the log's last index at the time of the grant; the fence comes after it
 }
 
-// Grant is the owner's end of a Delegate.
+// Grant is the owner's handle for a delegation: it commits the batches of one Delegate until it is revoked.
 type Grant struct {
 	owner    *Owner
 	token    Token
@@ -42,7 +42,7 @@ func (g *Grant) Token() Token { return g.token }
 
 // Apply commits a batch that the Delegate has sent. through is the Owner, or a store that wraps it.
 func (g *Grant) Apply(through kv.DB, batch []byte) (Commit, error) {
-	if !g.admit() {
+	if !g.beginApply() {
 		return Commit{}, ErrRevoked
 	}
 	defer g.applying.Done()
@@ -66,7 +66,7 @@ func (g *Grant) Apply(through kv.DB, batch []byte) (Commit, error) {
 	return g.owner.latestCommit()
 }
 
-func (g *Grant) admit() bool {
+func (g *Grant) beginApply() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.revoked {

@@ -19,7 +19,7 @@ type guardedLog struct {
 	replica *Replica
 }
 
-func (l guardedLog) check(err error) error {
+func (l guardedLog) stopOnError(err error) error {
 	if err != nil {
 		l.replica.stop(fmt.Errorf("%w: %w", ErrLog, err))
 	}
@@ -31,7 +31,7 @@ func (l guardedLog) write(change func() error) error {
 	if err := l.replica.Err(); err != nil {
 		return err
 	}
-	return l.check(change())
+	return l.stopOnError(change())
 }
 
 // GetLog implements raft.LogStore.
@@ -45,7 +45,7 @@ func (l guardedLog) GetLog(index uint64, entry *raft.Log) error {
 			err = fmt.Errorf("%w: entry %d is missing", kv.ErrCorrupt, index)
 		}
 	}
-	if l.check(err) != nil {
+	if l.stopOnError(err) != nil {
 		*entry = raft.Log{Index: index, Type: raft.LogNoop}
 	}
 	return nil

@@ -79,6 +79,7 @@ func (g *guardedStore) Snapshot() kv.Snapshot {
 	return ownerSnapshot{s}
 }
 
+// belowPosition caps the upper bound of a scan, so that it excludes the reserved key of the Position.
 func belowPosition(upper []byte) []byte {
 	if upper == nil || string(upper) > positionKey {
 		return []byte(positionKey)
@@ -95,9 +96,9 @@ func (s ownerSnapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
 }
 
 // Reuse implements kv.Reuser.
-func (s ownerSnapshot) Reuse(most int) {
+func (s ownerSnapshot) Reuse(limit int) {
 	if reuser, ok := s.Snapshot.(kv.Reuser); ok {
-		reuser.Reuse(most)
+		reuser.Reuse(limit)
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// applyTimePerMiB is the extra time of a large batch, which is sorted and synced without a sign of progress.
+// applyTimePerMiB extends the stall timeout for a large batch, which is sorted and synced without a sign of progress.
 const applyTimePerMiB = time.Second
 
-var errDiskHangs = errors.New("the disk of the log or of the store does not answer")
+var errDiskStalled = errors.New("the disk of the log or of the store does not answer")
 
 // storeWrite describes the batch that the state machine is applying.
 type storeWrite struct {
@@ -16,8 +16,8 @@ type storeWrite struct {
 	bytes int
 }
 
-// Hangs reports whether a write of the log or of the store has made no progress for too long.
-func (r *Replica) Hangs() bool {
+// IsDiskStalled reports whether a write of the log or of the store has made no progress for too long.
+func (r *Replica) IsDiskStalled() bool {
 	now := r.cfg.Clock.Monotonic()
 	if since := r.writingSince.Load(); since != nil && now-*since >= callTimeout {
 		return true
@@ -27,10 +27,11 @@ func (r *Replica) Hangs() bool {
 	return w != nil && min(now-w.began, r.cfg.Store.SinceDiskWrite()) >= callTimeout+time.Duration(w.bytes>>20)*applyTimePerMiB
 }
 
-// unlessHanging sends nothing while the log or the store hangs. The silence makes the others elect a leader that can write.
-func (r *Replica) unlessHanging(send func() error) error {
-	if r.Hangs() {
-		return errDiskHangs
+// sendUnlessStalled calls send unless the disk of the log or the store is stalled. The silence makes the other machines elect a
+// leader that can write.
+func (r *Replica) sendUnlessStalled(send func() error) error {
+	if r.IsDiskStalled() {
+		return errDiskStalled
 	}
 	return send()
 }

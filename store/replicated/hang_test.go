@@ -15,7 +15,7 @@ func TestOwnerWhoseStoreHangsIsReplaced(t *testing.T) {
 		c.work.Go(func() { _ = w.write(0) })
 		c.converge(c.machines[1:]...)
 		wantError(c.t, w.owner.Confirm())
-		if !w.replica.Hangs() || c.owner().replica.Hangs() {
+		if !w.replica.IsDiskStalled() || c.owner().replica.IsDiskStalled() {
 			c.t.Error("only the former owner should report that it hangs")
 		}
 

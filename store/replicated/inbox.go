@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// inbox passes the calls of other machines to raft's main loop.
+// inbox passes incoming RPCs to raft's main loop.
 type inbox struct {
 	replica *Replica
 	calls   chan raft.RPC
@@ -23,7 +23,7 @@ func (in inbox) run(from <-chan raft.RPC) {
 		}
 		switch request := call.Command.(type) {
 		case *raft.AppendEntriesRequest:
-			skipUpTo(&in.replica.cfg.Log.snapshot.Load().Meta, request)
+			dropSnapshottedEntries(&in.replica.cfg.Log.snapshot.Load().Meta, request)
 		case *raft.InstallSnapshotRequest:
 			if in.replica.cfg.Log.covers(request.LastLogIndex, request.LastLogTerm) { // raft would go back to the snapshot
 				_, err := io.Copy(io.Discard, call.Reader)
@@ -39,18 +39,18 @@ func (in inbox) run(from <-chan raft.RPC) {
 	}
 }
 
-// skipUpTo removes the entries that a snapshot covers from a request. They are committed, so they equal the leader's.
+// dropSnapshottedEntries removes the entries that a snapshot covers from a request. They are committed, so they equal the leader's.
 // Raft would refuse them once they are trimmed from the log, and the leader would answer with ever earlier ones.
-func skipUpTo(snapshot *raft.SnapshotMeta, request *raft.AppendEntriesRequest) {
+func dropSnapshottedEntries(snapshot *raft.SnapshotMeta, request *raft.AppendEntriesRequest) {
 	if request.PrevLogEntry < snapshot.Index {
 		request.Entries = request.Entries[min(snapshot.Index-request.PrevLogEntry, uint64(len(request.Entries))):]
 		request.PrevLogEntry, request.PrevLogTerm = snapshot.Index, snapshot.Term
 	}
 }
 
-// heartbeat answers by itself while the main loop waits for the disk, so that slow followers do not depose the leader.
-// That answer counts for no commit and no lease.
-func (in inbox) heartbeat(call raft.RPC) {
+// handleHeartbeat passes a heartbeat to raft's main loop. If that loop is blocked on the disk, it replies itself, so that slow
+// followers do not depose the leader. Such a reply counts towards neither a commit nor a lease.
+func (in inbox) handleHeartbeat(call raft.RPC) {
 	busy := in.replica.cfg.Clock.Timer(in.replica.cfg.Timeout / 10)
 	defer busy.Stop()
 	select {

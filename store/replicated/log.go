@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// The keys of the log's store. Its caller may use keys that begin with other letters.
+// These are the keys of the log's store. The caller of OpenLog may use keys that begin with other letters.
 const (
 	snapshotKey = "s"
 	votePrefix  = "v" // raft's term and vote
@@ -29,7 +29,7 @@ const (
 
 const entryHeaderBytes = 10
 
-// Log is the part of the shared log that one machine has. It implements raft.LogStore and raft.StableStore.
+// Log is one machine's copy of the raft log. It implements raft.LogStore and raft.StableStore.
 type Log struct {
 	db       *pebble.DB
 	saving   semaphore // held while the snapshot changes
@@ -55,8 +55,8 @@ func OpenLog(db *pebble.DB) (*Log, error) {
 	return l, nil
 }
 
-// Continues reports whether the log can bring a store at this position up to date. If not, the store needs a copy.
-func (l *Log) Continues(p Position) bool {
+// CanReplayFrom reports whether the log can bring a store at this position up to date. If not, the store needs a copy.
+func (l *Log) CanReplayFrom(p Position) bool {
 	return p.Group != 0 && !p.Partial && p.Index >= l.snapshot.Load().Position
 }
 
@@ -153,8 +153,8 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	return applySynced(l.db, b)
 }
 
-// cutBefore deletes the entries before an index, and the files that hold them.
-func (l *Log) cutBefore(index uint64) error {
+// truncateBefore deletes the entries before an index, and the files that hold them.
+func (l *Log) truncateBefore(index uint64) error {
 	first, err := l.FirstIndex()
 	if err != nil || first >= index {
 		return err

@@ -115,7 +115,7 @@ func (p *process) run() error {
 
 func (p *process) copyIfBehind() error {
 	for i := 0; ; i++ {
-		if position, err := PositionOf(p.store); err != nil || p.log.Continues(position) {
+		if position, err := PositionOf(p.store); err != nil || p.log.CanReplayFrom(position) {
 			return err
 		}
 		if !pause(p.ctx, tick/5) {

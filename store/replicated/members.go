@@ -13,16 +13,16 @@ import (
 
 // Member is a machine of the group.
 type Member struct {
-	// ID must be new whenever the machine's log is: a machine that has forgotten its votes must not vote again. It contains no "@".
+	// ID must change whenever the machine starts with a new log, because a machine that has forgotten its votes must not vote again. It contains no "@".
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
 }
 
-// raftAddress includes the ID, because raft does not check who answers at an address.
+// raftAddress returns the address with the ID in front, because raft does not verify which machine answers at an address.
 func (m Member) raftAddress() raft.ServerAddress { return raft.ServerAddress(m.ID + "@" + m.Address) }
 
-func memberAt(address raft.ServerAddress) (m Member) {
+func parseRaftAddress(address raft.ServerAddress) (m Member) {
 	m.ID, m.Address, _ = strings.Cut(string(address), "@")
 	return m
 }
@@ -30,7 +30,7 @@ func memberAt(address raft.ServerAddress) (m Member) {
 // Members returns the latest members that this machine knows of.
 func (r *Replica) Members() (members []Member) {
 	for _, server := range r.raft.GetConfiguration().Configuration().Servers {
-		m := memberAt(server.Address)
+		m := parseRaftAddress(server.Address)
 		m.Voter = server.Suffrage == raft.Voter
 		members = append(members, m)
 	}
@@ -40,7 +40,7 @@ func (r *Replica) Members() (members []Member) {
 // Leader returns the ID and address of the leader, or the zero Member if none is known.
 func (r *Replica) Leader() Member {
 	address, _ := r.raft.LeaderWithID()
-	return memberAt(address)
+	return parseRaftAddress(address)
 }
 
 // IsLeader reports whether this machine believes that it leads.
@@ -76,9 +76,9 @@ func (r *Replica) Transfer(ctx context.Context, to Member) error {
 
 // awaitedEntry asks the transport to report when a member has stored an entry.
 type awaitedEntry struct {
-	member  raft.ServerID
-	index   uint64
-	arrived func()
+	member   raft.ServerID
+	index    uint64
+	onStored func()
 }
 
 // awaitCaughtUp returns when a member has stored a new entry. Raft's second transfer to a member that does not answer

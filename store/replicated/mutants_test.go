@@ -88,7 +88,7 @@ func earlyAcknowledgement(c *cluster, mutated bool) error {
 	if w.isolate(); mutated {
 		w.apply = func(b kv.Batch) (kv.Pending, error) {
 			c.work.Go(func() { _, _ = w.owner.Apply(b) })
-			return committed{}, nil
+			return alreadyDurable{}, nil
 		}
 	}
 	_ = w.write(0)

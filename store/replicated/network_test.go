@@ -23,7 +23,7 @@ func (c clock) Monotonic() time.Duration {
 }
 
 func (c clock) Timer(d time.Duration) env.Timer {
-	if d > leaseTime && c.machine.skipsWaits.Load() {
+	if d > leaseDuration && c.machine.skipsWaits.Load() {
 		d = 0
 	}
 	return c.Clock.Timer(d)

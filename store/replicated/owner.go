@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// partBytes bounds a record, and with it the time and memory of one message between machines.
-	partBytes = 1 << 20
-	// leaseTime is how long an owner may assume that it has no successor after a commit. It counts from when the record was submitted.
-	leaseTime = 200 * time.Millisecond
+	// maxPartBytes limits the data of one log record, and with it the time and memory of one message between machines. A larger
+	// batch is split into parts.
+	maxPartBytes = 1 << 20
+	// leaseDuration is how long an owner may assume that it has no successor after a commit. It counts from when the record was submitted.
+	leaseDuration = 200 * time.Millisecond
 )
 
 // ErrDeposed marks the errors of an Owner that has lost the leadership, and of a Delegate that has ended. They are also
@@ -27,10 +28,10 @@ var ErrDeposed = errors.New("this machine no longer owns the location")
 type Owner struct {
 	guardedStore
 	replica   *Replica
-	epoch     atomic.Uint64 // 0 until the claim is committed
+	epoch     atomic.Uint64 // log index of this owner's claim record; 0 until that is committed
 	closed    atomic.Bool
 	appending semaphore     // keeps the parts of a batch together
-	ordinal   uint64        // of the last append
+	batchSeq  uint64        // sequence number of the last append
 	renewing  semaphore     // lets concurrent readers share a lease record
 	leaseEnd  atomic.Int64  // monotonic
 	grants    atomic.Uint64 // the number of the last Grant
@@ -50,8 +51,8 @@ func (r *Replica) Claim() (*Owner, error) {
 	}
 	o.epoch.Store(claim.Index())
 	o.endIfSuperseded()
-	if claim.Response().(outcome).previousEpoch != 0 {
-		_ = env.Sleep(o.ctx, r.cfg.Clock, leaseTime+leaseTime/10) // it fails only if the owner has ended
+	if claim.Response().(applyResult).previousEpoch != 0 {
+		_ = env.Sleep(o.ctx, r.cfg.Clock, leaseDuration+leaseDuration/10) // it fails only if the owner has ended
 	}
 	if err := o.Err(); err != nil {
 		return nil, err
@@ -84,15 +85,16 @@ func (o *Owner) Apply(b kv.Batch) (kv.Pending, error) {
 	if err != nil {
 		return nil, err
 	}
-	return committed{}, nil
+	return alreadyDurable{}, nil
 }
 
-type committed struct{}
+type alreadyDurable struct{}
 
 // Wait implements kv.Pending.
-func (committed) Wait() error { return nil }
+func (alreadyDurable) Wait() error { return nil }
 
-// Confirm returns nil if the store was the latest state of the location at the call. It costs a commit unless there was one lately.
+// Confirm returns nil if this machine was still the owner at the time of the call, so that its store was up to date. If the
+// lease has expired, Confirm commits a record to renew it.
 func (o *Owner) Confirm() error {
 	called := int64(o.replica.cfg.Clock.Monotonic())
 	if called >= o.leaseEnd.Load() {
@@ -112,7 +114,7 @@ func (o *Owner) Close() error {
 	}
 	if o.Err() == nil {
 		o.end(errReleased)
-		// Without the record the next owner only starts later.
+		// If the release record fails, the next owner just waits for the lease to expire.
 		_ = o.replica.await(o.replica.ctx, func() raft.Future { return o.append(releaseRecord, nil) })
 	}
 	return nil
@@ -126,18 +128,18 @@ func (o *Owner) commit(kind recordKind, data []byte) error {
 	if _, err := o.await(func() raft.ApplyFuture { return o.append(kind, data) }); err != nil {
 		return err
 	}
-	o.leaseEnd.Store(int64(began + leaseTime)) // overwriting a later end only shortens the lease
+	o.leaseEnd.Store(int64(began + leaseDuration)) // overwriting a later end only shortens the lease
 	return nil
 }
 
-// append returns the future of the last part, which takes effect only if all others did.
+// append submits data to raft, split into parts. It returns the future of the last part, which takes effect only if all others did.
 func (o *Owner) append(kind recordKind, data []byte) raft.ApplyFuture {
 	o.appending.acquire()
 	defer o.appending.release()
-	o.ordinal++
-	r := record{kind: partRecord, epoch: o.epoch.Load(), ordinal: o.ordinal}
-	for ; len(data) > partBytes; r.part++ {
-		r.data, data = data[:partBytes], data[partBytes:]
+	o.batchSeq++
+	r := record{kind: partRecord, epoch: o.epoch.Load(), batchSeq: o.batchSeq}
+	for ; len(data) > maxPartBytes; r.part++ {
+		r.data, data = data[:maxPartBytes], data[maxPartBytes:]
 		o.replica.raft.Apply(r.encode(), 0)
 	}
 	r.kind, r.data = kind, data
@@ -152,7 +154,7 @@ func (o *Owner) await(submit func() raft.ApplyFuture) (raft.ApplyFuture, error) 
 		return future
 	})
 	if err == nil {
-		err = future.Response().(outcome).err
+		err = future.Response().(applyResult).err
 	}
 	if err != nil {
 		o.end(err)

@@ -9,12 +9,12 @@ import (
 // positionKey sorts after all keys of the store's users, which must not begin with 0xff.
 const positionKey = "\xffposition"
 
-// Position says how far a store has followed the log. The zero value belongs to a store that is not replicated.
+// Position records how much of the raft log a store has applied. The zero value belongs to a store that is not replicated.
 type Position struct {
-	Group   uint64 // identifies the log
-	Index   uint64 // of the last record that changed the store
-	Epoch   uint64 // the index of the claim in force; 0 after its release
-	Partial bool   // a copy has begun and not ended, so the store is unusable
+	Group   uint64 // identifies the raft group
+	Index   uint64 // log index of the last record that changed the store
+	Epoch   uint64 // log index of the current owner's claim; 0 after its release
+	Partial bool   // ReceiveCopy has begun and not finished, so the store is unusable
 }
 
 const positionBytes = 26

@@ -30,7 +30,8 @@ func DecodeCommit(data []byte) (Commit, error) {
 	return Commit{binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:])}, nil
 }
 
-// ReadIndex is Confirm for a read at another machine. The commit covers all that was visible in the owner's store at the call.
+// ReadIndex confirms ownership for a read at a follower. The returned commit covers all that was visible in the owner's store
+// at the time of the call.
 func (o *Owner) ReadIndex() (Commit, error) {
 	if err := o.Confirm(); err != nil {
 		return Commit{}, err
@@ -60,7 +61,7 @@ func (r *Replica) Await(ctx context.Context, c Commit) (err error) {
 	return nil
 }
 
-// stepTowards applies one entry, or waits until that is worth another attempt.
+// stepTowards applies one entry, or waits until further entries have been stored or applied.
 func (r *Replica) stepTowards(ctx context.Context, c Commit) error {
 	progress, applying := r.progress.next(), r.state.applying
 	for {

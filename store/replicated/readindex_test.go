@@ -110,7 +110,7 @@ func TestAwaitNeedsNoMessageOfRaft(t *testing.T) {
 	simulate(t, threeMachines, func(c *cluster) {
 		w, follower := c.owner(), c.machines[1]
 		c.machines[2].killAndWait() // so each commit needs the follower
-		for _, padding := range []int{partBytes, 0} {
+		for _, padding := range []int{maxPartBytes, 0} {
 			p := follower.running.Load()
 			must(c.t, w.write(padding))
 			commit, err := w.owner.ReadIndex()
@@ -145,8 +145,8 @@ func TestInterceptSeesEachBatchOnce(t *testing.T) {
 	}
 	for i, r := range []record{{partRecord, 2, 1, 0, []byte(sampleBatch[:5])}, {batchRecord, 2, 1, 1, []byte(sampleBatch[5:])}, {kind: claimRecord}} {
 		entry := &raft.Log{Index: uint64(3 + i), Data: r.encode()}
-		must(t, m.Apply(entry).(outcome).err)
-		wantError(t, m.Apply(entry).(outcome).err, errOutcomeLost)
+		must(t, m.Apply(entry).(applyResult).err)
+		wantError(t, m.Apply(entry).(applyResult).err, errOutcomeLost)
 	}
 	wantText(t, seen, "0kv 1a 2bd ")
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// formatVersion begins records, positions and log entries.
+// formatVersion is the first byte of records, positions and log entries.
 const formatVersion = 1
 
 type recordKind byte
@@ -15,18 +15,18 @@ type recordKind byte
 const (
 	claimRecord   recordKind = iota + 1 // begins an epoch, whose number is the record's index
 	releaseRecord                       // ends the epoch and its lease
-	leaseRecord                         // changes nothing; its commit proves that the epoch lasts. With data it is a fence
+	leaseRecord                         // changes nothing; its commit renews the owner's lease. With data it is a fence, which revokes a Grant
 	partRecord                          // a part of a batch that later records complete
 	batchRecord                         // a batch, or its last part
 )
 
 // record is a command in the log: version, kind, epoch (8 bytes), ordinal (8 bytes), part (4 bytes), data.
 type record struct {
-	kind    recordKind
-	epoch   uint64
-	ordinal uint64 // tells the parts of different batches apart
-	part    uint32 // counts from 0
-	data    []byte
+	kind     recordKind
+	epoch    uint64
+	batchSeq uint64 // tells the parts of different batches apart
+	part     uint32 // counts from 0
+	data     []byte
 }
 
 const recordHeaderBytes = 22
@@ -34,7 +34,7 @@ const recordHeaderBytes = 22
 func (r record) encode() []byte {
 	out := append(make([]byte, 0, recordHeaderBytes+len(r.data)), formatVersion, byte(r.kind))
 	out = binary.BigEndian.AppendUint64(out, r.epoch)
-	out = binary.BigEndian.AppendUint64(out, r.ordinal)
+	out = binary.BigEndian.AppendUint64(out, r.batchSeq)
 	out = binary.BigEndian.AppendUint32(out, r.part)
 	return append(out, r.data...)
 }

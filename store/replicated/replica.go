@@ -20,16 +20,16 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// ErrBehind stops a replica that needs entries which the leader has cut. It can start again once Log.Continues holds.
+// ErrBehind stops a replica that needs entries which the leader has truncated. It can start again once Log.CanReplayFrom holds.
 var ErrBehind = errors.New("the shared log no longer has the entries that this machine lacks")
 
-// Config describes one machine's part in a group.
+// Config configures one member of a raft group.
 type Config struct {
 	Self  Member
 	Store *pebble.DB
 	Log   *Log
 	Clock env.Clock
-	// Listener gives the connections that others have dialled. The replica closes it.
+	// Listener accepts connections from the other machines. The replica closes it.
 	Listener net.Listener
 	// Dial must fail unless the machine at the address has the member's ID.
 	Dial func(context.Context, Member) (net.Conn, error)
@@ -44,16 +44,16 @@ type Config struct {
 
 // Replica applies the log to one store, and takes part in elections.
 type Replica struct {
-	cfg     Config
-	raft    *raft.Raft
-	state   *stateMachine
-	entries *raft.LogCache
-	started chan struct{} // closed when raft is set
-	ctx     context.Context
-	stop    context.CancelCauseFunc
-	owner   atomic.Pointer[Owner]
-	work    sync.WaitGroup
-	lastCut time.Duration // monotonic; only Trim uses it
+	cfg      Config
+	raft     *raft.Raft
+	state    *stateMachine
+	entries  *raft.LogCache
+	started  chan struct{} // closed when raft is set
+	ctx      context.Context
+	stop     context.CancelCauseFunc
+	owner    atomic.Pointer[Owner]
+	work     sync.WaitGroup
+	lastTrim time.Duration // monotonic; only Trim uses it
 
 	lastClaim    atomic.Uint64                 // the index of the latest claim that was applied since the start
 	lastRecord   atomic.Uint64                 // the index of the latest record that was stored since the start
@@ -61,8 +61,8 @@ type Replica struct {
 	progress     signal                        // entries were stored or applied
 	writingSince atomic.Pointer[time.Duration] // monotonic; nil unless entries are being written
 	awaited      atomic.Pointer[awaitedEntry]  // set during a handover
-	admitting    sync.Mutex                    // orders additions to work before Close waits for it
-	closing      sync.Once
+	workMu       sync.Mutex                    // orders additions to work before Close waits for it
+	closeOnce    sync.Once
 }
 
 // cachedEntries are kept in memory, so that sending and applying the latest ones reads no disk.
@@ -71,13 +71,13 @@ const cachedEntries = 64
 // Start starts a replica. The caller closes both stores after it.
 func Start(cfg Config) (*Replica, error) {
 	position, err := PositionOf(cfg.Store)
-	if err == nil && !cfg.Log.Continues(position) {
+	if err == nil && !cfg.Log.CanReplayFrom(position) {
 		err = ErrBehind
 	}
 	if err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close())
 	}
-	r := &Replica{cfg: cfg, started: make(chan struct{}), lastCut: cfg.Clock.Monotonic()}
+	r := &Replica{cfg: cfg, started: make(chan struct{}), lastTrim: cfg.Clock.Monotonic()}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: streamLayer{cfg.Listener, r}, MaxPool: pooledConns, MaxRPCsInFlight: 1,
 		Timeout: callTimeout, Logger: hclog.NewNullLogger()})
@@ -111,7 +111,7 @@ func raftConfig(cfg *Config) *raft.Config {
 	return c
 }
 
-// watchLeader deposes an idle owner; a busy one learns it from its next batch.
+// watchLeader calls Config.OnChange, and deposes the owner when this machine loses the leadership. An idle owner would not notice otherwise.
 func (r *Replica) watchLeader() {
 	changes := make(chan raft.Observation, 1)
 	r.raft.RegisterObserver(raft.NewObserver(changes, false, func(o *raft.Observation) bool {
@@ -140,11 +140,11 @@ func (r *Replica) watchLeader() {
 // await submits a request to raft and waits for it. Both can block, so they run on a goroutine that Close waits for.
 func (r *Replica) await(ctx context.Context, submit func() raft.Future) error {
 	done := make(chan error, 1)
-	r.admitting.Lock()
+	r.workMu.Lock()
 	if r.Err() == nil && ctx.Err() == nil {
 		r.work.Go(func() { done <- submit().Error() })
 	}
-	r.admitting.Unlock()
+	r.workMu.Unlock()
 	select {
 	case err := <-done:
 		return err
@@ -162,10 +162,10 @@ func (r *Replica) Index() uint64 { return r.raft.AppliedIndex() }
 
 // Close stops the replica.
 func (r *Replica) Close() {
-	r.closing.Do(func() {
-		r.admitting.Lock()
+	r.closeOnce.Do(func() {
+		r.workMu.Lock()
 		r.stop(kv.ErrClosed)
-		r.admitting.Unlock()
+		r.workMu.Unlock()
 		// Raft never completes some of the requests that are pending at its shutdown, so they end first. The log now refuses
 		// the barrier, which makes a leader step down and fail them.
 		r.raft.Barrier(0)

@@ -47,7 +47,7 @@ func TestTrimKeepsWhatOthersNeed(t *testing.T) {
 			c.t.Helper()
 			must(c.t, w.write(0))
 			synctest.Wait()
-			w.replica.lastCut -= trimInterval
+			w.replica.lastTrim -= trimInterval
 			must(c.t, w.replica.Trim(keep))
 			if first, _ := w.log.FirstIndex(); first != want {
 				c.t.Errorf("%+v: the log begins at %d, want %d", keep, first, want)
@@ -123,7 +123,7 @@ func TestHandoverDoesNotWaitForTheLease(t *testing.T) {
 	simulate(t, threeMachines, func(c *cluster) {
 		old, began := c.owner(), time.Now()
 		must(c.t, old.handOver(c.machines[1]))
-		if next := c.owner(); next.number != 1 || time.Since(began) >= leaseTime {
+		if next := c.owner(); next.number != 1 || time.Since(began) >= leaseDuration {
 			c.t.Errorf("machine %d owns after %v", next.number, time.Since(began))
 		}
 		wantError(c.t, old.owner.Confirm(), kv.ErrClosed)
@@ -155,7 +155,7 @@ func TestDeposedOwnerReadsNothing(t *testing.T) {
 func TestReadersShareALease(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		time.Sleep(leaseTime)
+		time.Sleep(leaseDuration)
 		w := c.owner()
 		before, results := w.replica.raft.LastIndex(), make(chan error, 20)
 		for range cap(results) {

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshot says that a store at Position or later needs no entry up to Meta.Index.
+// snapshot is a raft snapshot without data. It records that a store at Position or later needs no entry up to Meta.Index.
 type snapshot struct {
 	Version  int               `json:"version"`
 	Meta     raft.SnapshotMeta `json:"meta"`

@@ -23,8 +23,8 @@ type stateMachine struct {
 	applying semaphore // guards the fields below
 	fences   fences
 	position Position
-	parts    [][]byte // of the batch that is arriving
-	ordinal  uint64   // of that batch
+	parts    [][]byte // the parts of an incomplete batch
+	batchSeq uint64   // sequence number of that batch
 }
 
 func resumeStateMachine(r *Replica, position Position, snapshotIndex uint64) *stateMachine {
@@ -43,8 +43,8 @@ func (m *stateMachine) skipTo(index uint64) {
 	}
 }
 
-// outcome is the result of applying a record. Raft returns it to the Owner that appended the record.
-type outcome struct {
+// applyResult is the result of applying a record. Raft returns it to the Owner that appended the record.
+type applyResult struct {
 	err           error
 	previousEpoch uint64
 }
@@ -61,13 +61,13 @@ func (m *stateMachine) Apply(entry *raft.Log) any {
 	return m.applyOnce(entry)
 }
 
-func (m *stateMachine) applyOnce(entry *raft.Log) outcome {
-	out := outcome{m.replica.Err(), m.position.Epoch}
+func (m *stateMachine) applyOnce(entry *raft.Log) applyResult {
+	out := applyResult{m.replica.Err(), m.position.Epoch}
 	switch {
 	case out.err != nil:
 		return out
 	case entry.Index <= m.applied.Load(): // a restart replays from the snapshot, and a copy or Await may be ahead of raft
-		return outcome{err: errOutcomeLost}
+		return applyResult{err: errOutcomeLost}
 	case entry.Type == raft.LogCommand:
 		if out.err = m.apply(entry); out.err != nil && !errors.Is(out.err, errStaleRecord) {
 			m.replica.stop(out.err)
@@ -100,9 +100,9 @@ func (m *stateMachine) apply(entry *raft.Log) error {
 		return nil
 	}
 	if r.part == 0 {
-		m.parts, m.ordinal = nil, r.ordinal
+		m.parts, m.batchSeq = nil, r.batchSeq
 	}
-	if r.ordinal != m.ordinal || int(r.part) != len(m.parts) { // an earlier part was lost with the leadership
+	if r.batchSeq != m.batchSeq || int(r.part) != len(m.parts) { // an earlier part was lost with the leadership
 		m.parts = nil
 		return errStaleRecord
 	}

@@ -95,13 +95,13 @@ func TestInterruptedVoteNamesNoCandidate(t *testing.T) {
 func TestCopyInSeveralFrames(t *testing.T) {
 	t.Parallel()
 	source, store := soleMember(t).Store, openStore(t)
-	kvtest.Put(t, source, "\x00", "", "a", strings.Repeat("a", partBytes), "b", "2")
+	kvtest.Put(t, source, "\x00", "", "a", strings.Repeat("a", maxPartBytes), "b", "2")
 	kvtest.Put(t, store, "old", "1")
 	var stream bytes.Buffer
 	must(t, SendCopy(source, &stream))
 	var reports []int64
 	must(t, ReceiveCopy(store, openLog(t), testGroup, &stream, func(n int64) { reports = append(reports, n) }))
-	if kvtest.Dump(t, store, nil, nil) != kvtest.Dump(t, source, nil, nil) || len(reports) != 3 || reports[2] < partBytes {
+	if kvtest.Dump(t, store, nil, nil) != kvtest.Dump(t, source, nil, nil) || len(reports) != 3 || reports[2] < maxPartBytes {
 		t.Errorf("the stores differ, or the progress %v is wrong", reports)
 	}
 	must(t, Detach(store))

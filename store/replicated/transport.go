@@ -33,7 +33,7 @@ func (t transport) Consumer() <-chan raft.RPC { return t.inbox.calls }
 // SetHeartbeatHandler declines raft's handler, which changes the term concurrently with the main loop. A deposed leader
 // could then append entries under the term of its successor.
 func (t transport) SetHeartbeatHandler(func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(t.inbox.heartbeat)
+	t.NetworkTransport.SetHeartbeatHandler(t.inbox.handleHeartbeat)
 }
 
 // AppendEntries implements raft.Transport.
@@ -47,7 +47,7 @@ func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, reques
 	}
 	err := t.sendAsLeader(request.Term, to, func() error { return t.NetworkTransport.AppendEntries(id, to, request, reply) })
 	if awaited := t.replica.awaited.Load(); awaited != nil && awaited.member == id && last >= awaited.index && err == nil && reply.Success {
-		awaited.arrived()
+		awaited.onStored()
 	}
 	return err
 }
@@ -67,7 +67,7 @@ func (t transport) sendAsLeader(term uint64, to raft.ServerAddress, send func() 
 	r := t.replica
 	<-r.started
 	for r.IsLeader() && r.raft.CurrentTerm() == term { // otherwise the request may mix entries of two leaders
-		err := r.unlessHanging(send)
+		err := r.sendUnlessStalled(send)
 		if err == nil || env.Sleep(r.ctx, r.cfg.Clock, retryDelay) != nil || !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.raftAddress() == to }) {
 			return err
 		}
@@ -86,11 +86,12 @@ func (t transport) RequestVote(id raft.ServerID, to raft.ServerAddress, request 
 }
 
 func (t transport) sendAsCandidate(send func() error) error {
-	return t.replica.unlessHanging(func() error { return skipBrokenConns(send) })
+	return t.replica.sendUnlessStalled(func() error { return retryPooledConns(send) })
 }
 
-// skipBrokenConns gets past the pooled connections to a machine that has restarted. Each would cost a round of the election.
-func skipBrokenConns(send func() error) error {
+// retryPooledConns retries send once for each pooled connection, since all of them are broken after the peer has restarted.
+// Each would otherwise cost a round of the election.
+func retryPooledConns(send func() error) error {
 	err := send()
 	for i := 0; err != nil && i < pooledConns; i++ {
 		err = send()
@@ -98,7 +99,7 @@ func skipBrokenConns(send func() error) error {
 	return err
 }
 
-// streamLayer gives raft connections that end with the replica.
+// streamLayer implements raft.StreamLayer with connections that are closed when the replica stops.
 type streamLayer struct {
 	net.Listener
 	replica *Replica
@@ -114,7 +115,7 @@ func (s streamLayer) Addr() net.Addr { return memberAddr(s.replica.cfg.Self.raft
 func (s streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.replica.ctx, timeout)
 	defer cancel()
-	return s.bind(s.replica.cfg.Dial(ctx, memberAt(to)))
+	return s.bind(s.replica.cfg.Dial(ctx, parseRaftAddress(to)))
 }
 
 func (s streamLayer) bind(conn net.Conn, err error) (net.Conn, error) {

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// The log is cut after trimInterval or trimBytes, whichever comes first. Both bound what a restart replays.
+	// The log is truncated after trimInterval or trimBytes, whichever comes first. Both bound what a restart replays.
 	trimInterval = time.Minute
 	trimBytes    = 64 << 20
-	// The log may grow to catchUpFactor times RetainBytes for a machine that is catching up. If the log were cut while the machine
-	// receives a copy of the store, it would need another copy, and might never finish.
+	// The log may grow to catchUpFactor times RetainBytes for a machine that is catching up. If the log were truncated while the
+	// machine receives a copy of the store, it would need another copy, and might never finish.
 	catchUpFactor = 4
 )
 
@@ -22,16 +22,16 @@ type Retention struct {
 	RetainBytes int64  // how much is kept for a member that does not answer
 }
 
-// Trim takes a snapshot and cuts the log, if that is due. One goroutine calls it regularly.
+// Trim takes a snapshot and truncates the log, if that is due. One goroutine calls it regularly.
 func (r *Replica) Trim(keep Retention) error {
 	log, now := r.cfg.Log, r.cfg.Clock.Monotonic()
 	previous := log.snapshot.Load().Meta.Index
-	if now-r.lastCut < trimInterval && log.bytesFrom(previous) < min(trimBytes, keep.RetainBytes) {
+	if now-r.lastTrim < trimInterval && log.bytesFrom(previous) < min(trimBytes, keep.RetainBytes) {
 		return nil
 	}
 	size := log.bytesFrom(0)
-	waits := size/catchUpFactor < keep.RetainBytes
-	if waits && keep.NeededByUp < previous {
+	allowCatchUp := size/catchUpFactor < keep.RetainBytes
+	if allowCatchUp && keep.NeededByUp < previous {
 		return nil
 	}
 	if r.Index() > previous {
@@ -39,13 +39,13 @@ func (r *Replica) Trim(keep Retention) error {
 			return err
 		}
 	}
-	r.lastCut = now
+	r.lastTrim = now
 	first := log.snapshot.Load().Meta.Index
-	if waits {
+	if allowCatchUp {
 		first = min(first, keep.NeededByUp)
 	}
 	if log.bytesFrom(keep.Needed) < keep.RetainBytes {
 		first = min(first, keep.Needed)
 	}
-	return guardedLog{log, r}.write(func() error { return log.cutBefore(first) })
+	return guardedLog{log, r}.write(func() error { return log.truncateBefore(first) })
 }

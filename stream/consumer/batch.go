@@ -41,7 +41,7 @@ func Run[M any](ctx context.Context, s Steps[M], maxBatch int) error {
 		if err != nil {
 			return err
 		}
-		undivided, err := handle(ctx, s, messages)
+		undivided, err := handleOrSplit(ctx, s, messages)
 		switch {
 		case err != nil:
 			return err
@@ -53,8 +53,8 @@ func Run[M any](ctx context.Context, s Steps[M], maxBatch int) error {
 	}
 }
 
-// handle handles a batch, in halves if it fails. undivided reports that it succeeded without being split.
-func handle[M any](ctx context.Context, h Handler[M], messages []M) (undivided bool, err error) {
+// handleOrSplit handles a batch, in halves if it fails. undivided reports that it succeeded without being split.
+func handleOrSplit[M any](ctx context.Context, h Handler[M], messages []M) (undivided bool, err error) {
 	err = h.Handle(ctx, messages)
 	switch {
 	case err == nil:
@@ -66,7 +66,7 @@ func handle[M any](ctx context.Context, h Handler[M], messages []M) (undivided b
 	}
 	half := len(messages) / 2
 	for _, part := range [][]M{messages[:half], messages[half:]} {
-		if _, err := handle(ctx, h, part); err != nil {
+		if _, err := handleOrSplit(ctx, h, part); err != nil {
 			return false, err
 		}
 	}

@@ -42,8 +42,8 @@ const (
 	pullLease    = time.Hour        // must outlast a batch even if Run splits and retries it; leases are in memory, so a restart does not wait for them
 	maxPullBytes = 8 << 20
 
-	// declareAfter is how long a consumer waits for the deployment of its function or pipeline to create the subscription, before doing so itself.
-	declareAfter = 5 * time.Second
+	// declareTimeout is how long a consumer waits for the deployment of its function or pipeline to create the subscription, before doing so itself.
+	declareTimeout = 5 * time.Second
 )
 
 // waitDelay is the pause between checks for writability or for the subscription. It starts short, because a deployment at this location
@@ -100,7 +100,7 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 			err = ctx.Err() // a cancelled pull returns no messages
 		case errcode.From(err).Code != errcode.SubscriptionNotFound:
 			return nil, err
-		case c.Clock.WallMs() < c.Since+declareAfter.Milliseconds() && c.Fabric.Scope.Region == "":
+		case c.Clock.WallMs() < c.Since+declareTimeout.Milliseconds() && c.Fabric.Scope.Region == "":
 			// The deployment is about to declare the subscription. It never does so in a region, where the consumer declares it at once.
 			err = env.Sleep(ctx, c.Clock, waitDelay(checks))
 		default:
@@ -153,7 +153,7 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{{Key: key, Value: fault, Depth: depth + 1, Fault: true}})
 	}
 	if c.subjectErasedOrMoved(m) { // the fault would bring erased data back
-		return MarkUnavailable(forward("", ClosedSubject, value.Object(envelope(c.Stream, m)...)))
+		return MarkUnavailable(forward("", ErasedOrMovedReason, value.Object(envelope(c.Stream, m)...)))
 	}
 	err := forward(string(m.Key), reason, Event(c.Stream, m))
 	if IsTooLarge(err) { // without a fault the message would block its subscription forever
@@ -166,13 +166,13 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 	return MarkUnavailable(err)
 }
 
-// ClosedSubject is the error text of a dead letter whose content is left out because SubjectClosed is true.
-const ClosedSubject = "the data subject was erased or has moved, so this fault has none of its data"
+// ErasedOrMovedReason is the error text of a dead letter whose content is left out because SubjectClosed is true.
+const ErasedOrMovedReason = "the data subject was erased or has moved, so this fault has none of its data"
 
 // SubjectClosed reports whether the person that a key belongs to (its data subject) was erased from the region, or has moved to another.
 // A region is a child fabric for data that only some locations may store. It must not store that person's data again.
-func SubjectClosed(in fabric.Scope, v *fabric.View, key string) bool {
-	code := fabric.CodeOf(in.CheckSubject(v, key))
+func SubjectClosed(scope fabric.Scope, v *fabric.View, key string) bool {
+	code := fabric.CodeOf(scope.CheckSubject(v, key))
 	return code == fabric.SubjectErased || code == fabric.SubjectMoved
 }
 

@@ -26,7 +26,7 @@ var (
 // ones with the same key, and handles the others. Deferred messages are delivered again in their order, without counting an attempt.
 func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedMessage], maxBatch int, log *slog.Logger) error {
 	for logged := ""; ; {
-		r := round{session: session{Handler: h, consumer: c}}
+		r := deferralRound{session: session{Handler: h, consumer: c}}
 		if err := r.run(ctx, maxBatch); !errors.Is(err, errRoundOver) || ctx.Err() != nil {
 			return err
 		}
@@ -37,17 +37,17 @@ func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedM
 	}
 }
 
-// round is a session that holds its deferred messages until it ends, between minDeferral and maxDeferral after the first one.
-type round struct {
+// deferralRound is a session that holds its deferred messages until it ends, between minDeferral and maxDeferral after the first one.
+type deferralRound struct {
 	session
-	deferred []stream.Receipt // bounded by the subscription's limit on unacknowledged messages
-	keys     map[string]bool  // the keys of the deferred messages
-	start    time.Duration    // monotonic time of the first deferral
-	wasted   time.Duration    // time spent in transactions that needed the unreachable location
-	cause    error            // the error that caused the first deferral
+	deferred    []stream.Receipt // bounded by the subscription's limit on unacknowledged messages
+	keys        map[string]bool  // the keys of the deferred messages
+	start       time.Duration    // monotonic time of the first deferral
+	blockedTime time.Duration    // time spent in transactions that needed the unreachable location
+	cause       error            // the error that caused the first deferral
 }
 
-func (r *round) run(ctx context.Context, maxBatch int) error {
+func (r *deferralRound) run(ctx context.Context, maxBatch int) error {
 	err := Run(fabric.FailFast(ctx), r, maxBatch) // all transactions share one grace period for an unreachable location
 	if len(r.deferred) == 0 {
 		r.release()
@@ -67,11 +67,11 @@ func (r *round) run(ctx context.Context, maxBatch int) error {
 }
 
 // Receive implements Steps. A round lasts longer when its failed transactions took long, so that they leave time for the other messages.
-func (r *round) Receive(ctx context.Context, limit int) ([]stream.LeasedMessage, error) {
+func (r *deferralRound) Receive(ctx context.Context, limit int) ([]stream.LeasedMessage, error) {
 	if len(r.deferred) == 0 {
 		return r.session.Receive(ctx, limit)
 	}
-	left := r.start + min(minDeferral+2*r.wasted, maxDeferral) - r.consumer.Clock.Monotonic()
+	left := r.start + min(minDeferral+2*r.blockedTime, maxDeferral) - r.consumer.Clock.Monotonic()
 	if left <= 0 {
 		return nil, errRoundOver
 	}
@@ -85,7 +85,7 @@ func (r *round) Receive(ctx context.Context, limit int) ([]stream.LeasedMessage,
 }
 
 // Handle implements Steps. Run splits a batch that fails with errDeferred until it has found the messages that must wait.
-func (r *round) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
+func (r *deferralRound) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
 	for i := range messages {
 		if r.keys[string(messages[i].Key)] {
 			return errDeferred
@@ -102,14 +102,14 @@ func (r *round) Handle(ctx context.Context, messages []stream.LeasedMessage) err
 	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable && e.Code != errcode.SubjectMoving {
 		return err
 	}
-	if r.wasted += r.consumer.Clock.Monotonic() - start; r.cause == nil {
+	if r.blockedTime += r.consumer.Clock.Monotonic() - start; r.cause == nil {
 		r.cause = e
 	}
 	return errDeferred
 }
 
 // Failed implements Steps.
-func (r *round) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {
+func (r *deferralRound) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {
 	if !errors.Is(cause, errDeferred) {
 		return r.Handler.Failed(ctx, m, cause)
 	}

@@ -20,7 +20,7 @@ type Message struct {
 	Properties value.Value // an object of strings, or null
 	Value      value.Value
 	Depth      int  // see the function Depth
-	Fault      bool // sets delivery.Tag.Fault; a message that joins a transaction loses it
+	Fault      bool // marks an error record (delivery.Tag.Fault); ignored for a message that joins a transaction
 }
 
 // MaxDepth limits a chain of functions and pipelines that trigger each other through messages, so that a loop ends.
@@ -53,14 +53,14 @@ func envelope(streamName string, m *stream.LeasedMessage) []value.Member {
 		{Name: "publishedAt", Value: value.Int(m.Stamp.Time.Millis())}, {Name: "attempt", Value: value.Int(int64(m.Failed) + 1)}}
 }
 
-// maxLevels bounds the topic levels of an event, because a key that did not come by MQTT can have any number of slashes.
-const maxLevels = 1024
+// maxTopicLevels bounds the topic levels of an event, because a key that did not come by MQTT can have any number of slashes.
+const maxTopicLevels = 1024
 
 // Event returns a message of a stream as the JSON object that functions receive and dead letters contain.
 func Event(streamName string, m *stream.LeasedMessage) value.Value {
 	topic := stream.TopicOf(streamName, string(m.Key))
 	var levels []value.Value
-	for _, level := range strings.SplitN(topic, "/", maxLevels) {
+	for _, level := range strings.SplitN(topic, "/", maxTopicLevels) {
 		levels = append(levels, value.String(level))
 	}
 	out := append(envelope(streamName, m), value.Member{Name: "topic", Value: value.String(topic)}, value.Member{Name: "levels", Value: value.Array(levels...)})

@@ -27,7 +27,7 @@ type PendingAcks struct {
 // PrepareAcks reserves messages for a transaction. A caller that prepares several subscriptions does so in the order of their names.
 func (b *Subscriptions) PrepareAcks(ctx context.Context, name string, acks []Ack) (*PendingAcks, error) {
 	b.mu.Lock()
-	s := b.open[name]
+	s := b.runners[name]
 	b.mu.Unlock()
 	if s == nil {
 		return nil, ErrNotHeld
@@ -59,7 +59,7 @@ func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 	if s.endErr != nil || s.hasMoved() {
 		return nil, ErrNotHeld
 	}
-	if len(s.dead) > 0 {
+	if len(s.deadLetters) > 0 {
 		return nil, nil
 	}
 	for i, ack := range acks {

@@ -15,13 +15,13 @@ type Consumer struct {
 	ready  chan struct{} // signalled when the queue, err or caughtUp has changed
 
 	// The fields below are guarded by runner.mu.
-	window   int
-	queue    []subscription.Delivery // sent by the machine, not yet taken by Next
-	err      error                   // why there will be no further messages
-	joined   uint64                  // the value of runner.round when the consumer joined
-	caughtUp bool                    // the stream has been read since the consumer joined, and its messages were delivered
-	leased   bool                    // the consumer is removed automatically when it holds no messages, or when the lease ends
-	until    time.Duration           // the end of the lease, in monotonic time
+	window      int
+	queue       []subscription.Delivery // sent by the machine, not yet taken by Next
+	err         error                   // why there will be no further messages
+	joinedRound uint64                  // the value of runner.round when the consumer joined
+	caughtUp    bool                    // the stream has been read since the consumer joined, and its messages were delivered
+	leased      bool                    // the consumer is removed automatically when it holds no messages, or when the lease ends
+	leaseEnd    time.Duration           // the end of the lease, in monotonic time
 }
 
 func (c *Consumer) wake() {
@@ -31,8 +31,8 @@ func (c *Consumer) wake() {
 	}
 }
 
-// take queues a delivery. Deliveries that the consumer lost by a timeout leave the queue, so it is never longer than the window.
-func (c *Consumer) take(d subscription.Delivery) {
+// enqueue queues a delivery. Deliveries that the consumer lost by a timeout leave the queue, so it is never longer than the window.
+func (c *Consumer) enqueue(d subscription.Delivery) {
 	c.queue = slices.DeleteFunc(c.queue, func(queued subscription.Delivery) bool { return queued.ID == d.ID && d.Failed > 0 })
 	if len(c.queue) >= c.window {
 		c.queue = slices.DeleteFunc(c.queue, func(queued subscription.Delivery) bool { return !c.holds(queued.ID) })
@@ -67,7 +67,7 @@ func (c *Consumer) pop() (subscription.Delivery, bool, error) {
 // Next waits for a message.
 func (c *Consumer) Next(ctx context.Context) (Delivery, error) {
 	for {
-		d, ok, err := c.Try()
+		d, ok, err := c.TryNext()
 		if ok || err != nil {
 			return d, err
 		}
@@ -79,8 +79,8 @@ func (c *Consumer) Next(ctx context.Context) (Delivery, error) {
 	}
 }
 
-// Try returns the next message if there is one.
-func (c *Consumer) Try() (Delivery, bool, error) {
+// TryNext returns the next message if there is one.
+func (c *Consumer) TryNext() (Delivery, bool, error) {
 	for {
 		d, ok, err := c.pop()
 		if !ok || err != nil {
@@ -100,8 +100,8 @@ func (c *Consumer) Try() (Delivery, bool, error) {
 	}
 }
 
-// More reports whether a message is ready for Next. After the consumer has joined, it waits until the stream was read once.
-func (c *Consumer) More(ctx context.Context) bool {
+// HasNext reports whether a message is ready for Next. After the consumer has joined, it waits until the stream was read once.
+func (c *Consumer) HasNext(ctx context.Context) bool {
 	for {
 		if ready, caughtUp := c.Ready(); ready || caughtUp {
 			return ready
@@ -129,10 +129,10 @@ func (c *Consumer) acknowledge(id subscription.ID, apply func(m *subscription.Ma
 	s := c.runner
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch number, open := s.machine.Holder(id); {
+	switch number, unacked := s.machine.Holder(id); {
 	case c.err != nil:
 		return c.err
-	case !open:
+	case !unacked:
 		return s.machine.Done(id) // done already, or not yet read
 	case number != c.number || slices.ContainsFunc(c.queue, func(d subscription.Delivery) bool { return d.ID == id }):
 		return ErrNotHeld
@@ -179,7 +179,7 @@ func (c *Consumer) Lease(d time.Duration) {
 	}
 	c.queue = nil
 	s.machine.Allow(c.number, 0)
-	c.leased, c.until = true, s.clock.Monotonic()+d
+	c.leased, c.leaseEnd = true, s.clock.Monotonic()+d
 	s.wake()
 }
 
@@ -194,19 +194,20 @@ func (c *Consumer) Extend(d time.Duration) error {
 	switch {
 	case c.err != nil:
 		return c.err
-	case !c.leased || s.machine.Has(c.number) == 0:
+	case !c.leased || s.machine.InFlight(c.number) == 0:
 		return ErrNotHeld
 	}
 	s.machine.Renew(c.number)
-	c.until = now + d
+	c.leaseEnd = now + d
 	return nil
 }
 
-// Leave ends the consumer. Messages that it has not acknowledged go to others: at once, or as failed attempts if it vanished (left without a clean close).
-func (c *Consumer) Leave(vanished bool) {
+// Leave ends the consumer. Its unacknowledged messages go to other consumers: at once, or as failed attempts if crashed is set,
+// which means that it left without a clean close.
+func (c *Consumer) Leave(crashed bool) {
 	c.runner.mu.Lock()
 	defer c.runner.mu.Unlock()
-	c.runner.remove(c, vanished)
+	c.runner.remove(c, crashed)
 }
 
 // Flush waits until all acknowledgements so far are durable. A lease ends with its last message, so another consumer can join an exclusive
@@ -214,7 +215,7 @@ func (c *Consumer) Leave(vanished bool) {
 func (c *Consumer) Flush(ctx context.Context) error {
 	s := c.runner
 	s.mu.Lock()
-	if c.leased && s.machine.Has(c.number) == 0 {
+	if c.leased && s.machine.InFlight(c.number) == 0 {
 		s.remove(c, false)
 	}
 	s.mu.Unlock()
@@ -223,7 +224,7 @@ func (c *Consumer) Flush(ctx context.Context) error {
 
 func (s *runner) flush(ctx context.Context) error {
 	s.mu.Lock()
-	if !s.machine.Unstored() && len(s.dead) == 0 {
+	if !s.machine.Unstored() && len(s.deadLetters) == 0 {
 		s.mu.Unlock()
 		return nil
 	}

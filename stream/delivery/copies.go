@@ -9,11 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Ref returns what identifies the message at every location.
+// Ref returns the identifier of the message that is valid at every location.
 func (m *Message) Ref() parking.Ref { return parking.Ref{Stamp: m.Stamp, Index: m.ID.Index} }
 
-// Copy encodes the message, without its stamp and ID, as a batch of one.
-func (m *Message) Copy() []byte {
+// EncodeCopy encodes the message, without its stamp and ID, as a batch of one.
+func (m *Message) EncodeCopy() []byte {
 	data := codec.AppendMessagesHead(make([]byte, 0, m.size()), Producer([]Tag{m.Tag}), 1)
 	data = codec.AppendMessage(data, &codec.Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
 	if m.Trace == "" {
@@ -22,7 +22,7 @@ func (m *Message) Copy() []byte {
 	return messages.WithTraces(data, []messages.TraceRun{{Trace: m.Trace}})
 }
 
-// DecodeCopy is the inverse of Message.Copy. The message shares the memory of data.
+// DecodeCopy is the inverse of Message.EncodeCopy. The message shares the memory of data.
 func DecodeCopy(data []byte) (Message, error) {
 	r, m := codec.ReadMessages(data), codec.Message{}
 	r.Next(&m)
@@ -35,7 +35,7 @@ func (s *runner) copyOf(id subscription.ID) (parking.Copy, error) {
 	if !found || err != nil {
 		return parking.Copy{}, err
 	}
-	return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.Copy()}, nil
+	return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.EncodeCopy()}, nil
 }
 
 // message reads a message of the window from the stream or from its parked copy. The caller does not hold mu.
@@ -49,13 +49,13 @@ func (s *runner) message(id subscription.ID) (m Message, found bool, err error) 
 	if !recalled {
 		return m, false, nil
 	}
-	data, err := parking.CopyIn(s.parked, ref)
+	data, err := parking.ReadCopy(s.parked, ref)
 	if data == nil {
 		return m, false, err
 	}
-	m, damage := DecodeCopy(data)
+	m, decodeErr := DecodeCopy(data)
 	m.ID, m.Stamp = id, ref.Stamp
-	return m, true, cmp.Or(err, damage)
+	return m, true, cmp.Or(err, decodeErr)
 }
 
 // Recalled returns the ID under which a message has returned from parking, if it has.
@@ -77,7 +77,7 @@ func (c *Consumer) IsParked(id subscription.ID, ref parking.Ref) (bool, error) {
 	if open || recalled {
 		return inTransit, nil
 	}
-	data, err := parking.CopyIn(s.parked, ref)
+	data, err := parking.ReadCopy(s.parked, ref)
 	return data != nil, err
 }
 

@@ -64,8 +64,8 @@ type Message struct {
 	Trace      tracing.Context // of the commit that published it; empty unless that was traced
 }
 
-// Tag says how a message was published as an MQTT topic, or that it is an error record. No reply shows it, and no request can set it. It is zero for
-// other messages.
+// Tag is internal metadata of a message: its MQTT publish options, or that it is an error record. No reply shows it, and no
+// request can set it. It is zero for other messages.
 type Tag struct {
 	MQTT     bool
 	QoS      byte
@@ -88,7 +88,7 @@ type Stream interface {
 	Store(ctx context.Context, c *parking.Commit, dead []Message) error
 }
 
-// Config is what a consumer asks of its subscription.
+// Config configures a running subscription.
 type Config struct {
 	subscription.Config
 	// StoreInterval is the least time between two stored positions, unless a caller waits for one.

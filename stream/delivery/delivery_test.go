@@ -167,7 +167,7 @@ func TestASubscriptionGoesOnWhereItsConsumersStopped(t *testing.T) {
 		}
 		one.Leave(false)
 		synctest.Wait()
-		if len(w.subscriptions.open) != 0 {
+		if len(w.subscriptions.runners) != 0 {
 			t.Error("a subscription without consumers is still running")
 		}
 		w.publish(Message{Payload: []byte("d")}, Message{Payload: []byte("e")})
@@ -403,14 +403,14 @@ func TestMore(t *testing.T) {
 		defer w.subscriptions.Close()
 		for _, want := range []string{"a", "b", "c"} { // the one before it is dead
 			c := w.join(1)
-			if !c.More(t.Context()) {
+			if !c.HasNext(t.Context()) {
 				t.Fatalf("nothing, want %s", want)
 			}
 			w.want(c, want)
 			c.Leave(true)
 			synctest.Wait()
 		}
-		if c := w.join(1); c.More(t.Context()) {
+		if c := w.join(1); c.HasNext(t.Context()) {
 			t.Error("there is more than all")
 		}
 	})

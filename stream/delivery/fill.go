@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// fill offers the subscription.Machine the messages that it wants, and reports whether the stream may have more. It reads only when a consumer has
-// room: a subscription starts again for each pull, which would otherwise pay for a whole window.
+// fill reads messages into the window of the subscription.Machine, and reports whether the stream may have more. It reads only
+// when a consumer has room, because a subscription restarts for each pull, and each would otherwise read a whole window.
 func (s *runner) fill() (more bool, err error) {
 	s.mu.Lock()
 	s.round++
@@ -27,7 +27,7 @@ func (s *runner) fill() (more bool, err error) {
 		return err == nil, err
 	}
 	if recalls {
-		if first, err := s.recall(); first || err != nil {
+		if recallAgain, err := s.recall(); recallAgain || err != nil {
 			return err == nil, err
 		}
 	}
@@ -40,7 +40,7 @@ func (s *runner) fill() (more bool, err error) {
 		err := s.checkStream()
 		return err == nil, err
 	}
-	messages, more, err := s.reader.after(after, limit)
+	messages, more, err := s.reader.readAfter(after, limit)
 	if err == nil && len(messages) > 0 {
 		after, err = messages[len(messages)-1].ID, s.offer(messages, false)
 	}
@@ -92,7 +92,7 @@ func (s *runner) fillPending(pending []subscription.ID) error {
 	return s.offer(messages, true)
 }
 
-// offer passes messages through the lot to the machine. pending says that they come from fillPending.
+// offer passes messages through the parking.Lot to the state machine. pending is true if they come from fillPending.
 func (s *runner) offer(messages []Message, pending bool) error {
 	var offered []parking.Message
 	now, skipped := s.clock.WallMs(), uint64(0)
@@ -117,7 +117,7 @@ func (s *runner) offer(messages []Message, pending bool) error {
 	}
 	err := s.lot.Offer(offered, now)
 	if err == nil {
-		s.skipped += skipped
+		s.skippedChanges += skipped
 	}
 	return err
 }
@@ -128,7 +128,8 @@ func (s *runner) recallDue() bool {
 	return ok && at <= s.clock.WallMs()
 }
 
-func (s *runner) recall() (first bool, err error) {
+// recall moves the parked messages that are due back into the window. recallAgain is true if more should be recalled before the stream is read.
+func (s *runner) recall() (recallAgain bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.lockStoring()()
@@ -138,7 +139,7 @@ func (s *runner) recall() (first bool, err error) {
 	return s.lot.Recall(s.clock.WallMs())
 }
 
-// canFill reports whether fill has work to do at once. more is its last result.
+// canFill reports whether fill has work to do at once. more is its last result, and failed is true if the last round ended with an error.
 func (s *runner) canFill(more, failed bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,10 +11,10 @@ import (
 // cacheBytes is how much of a stream a subscription keeps in memory. A larger batch is kept alone.
 const cacheBytes = 1 << 20
 
-// readAhead is the number of bytes after which one read of the store stops.
-const readAhead = 128 << 10
+// readAheadBytes is the number of bytes after which one read of the store stops.
+const readAheadBytes = 128 << 10
 
-// reader reads a stream for the consumers of a subscription and keeps what it read last.
+// reader reads a stream for the consumers of a subscription, and caches recent batches.
 type reader struct {
 	stream Stream
 	wanted func(m *Message) bool // nil for all
@@ -31,8 +31,8 @@ type batch struct {
 	messages []Message
 }
 
-// keep caches a batch, and evicts the oldest ones if the cache is full.
-func (r *reader) keep(b batch) {
+// addToCache caches a batch, and evicts the oldest ones if the cache is full.
+func (r *reader) addToCache(b batch) {
 	if _, cached := r.cache[b.number]; cached {
 		return
 	}
@@ -54,19 +54,19 @@ func newBatch(number uint64, messages []Message) batch {
 	return b
 }
 
-// after returns up to limit messages after an ID, and whether the stream may have more.
-func (r *reader) after(id subscription.ID, limit int) (out []Message, more bool, err error) {
+// readAfter returns up to limit messages after an ID, and whether the stream may have more.
+func (r *reader) readAfter(id subscription.ID, limit int) (out []Message, more bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	got, err := Scan{After: id, MaxMessages: limit, MaxBytes: readAhead, Exact: true}.Run(r.readAndKeep, nil)
+	got, err := Scan{After: id, MaxMessages: limit, MaxBytes: readAheadBytes, Exact: true}.Run(r.readAndCache, nil)
 	return got.Messages, got.More, err
 }
 
-// readAndKeep is a ReadFunc that keeps the batches with wanted messages. The caller holds mu.
-func (r *reader) readAndKeep(from uint64, visit func(uint64, []Message) bool) error {
+// readAndCache is a ReadFunc that caches the batches with wanted messages. The caller holds mu.
+func (r *reader) readAndCache(from uint64, visit func(uint64, []Message) bool) error {
 	return r.stream.Read(from, func(number uint64, messages []Message) bool {
 		if r.wanted == nil || slices.ContainsFunc(messages, func(m Message) bool { return r.wanted(&m) }) {
-			r.keep(newBatch(number, messages))
+			r.addToCache(newBatch(number, messages))
 		}
 		return visit(number, messages)
 	})
@@ -84,12 +84,12 @@ func (r *reader) message(id subscription.ID) (Message, bool, error) {
 	ok, bytes := false, 0
 	err := r.stream.Read(id.Number, func(number uint64, messages []Message) bool {
 		b := newBatch(number, messages)
-		r.keep(b)
+		r.addToCache(b)
 		if number == id.Number {
 			found, ok = b.find(id)
 		}
 		bytes += b.bytes
-		return ok && bytes < readAhead
+		return ok && bytes < readAheadBytes
 	})
 	return found, ok, err
 }

@@ -26,20 +26,20 @@ type runner struct {
 	// storing is a lock that is held while a position is being stored. It is acquired before mu.
 	storing chan struct{}
 
-	mu           sync.Mutex
-	machine      *subscription.Machine
-	lot          *parking.Lot
-	consumers    map[uint64]*Consumer
-	endErr       error // why no consumer can join any more; nil while the subscription runs
-	repositioned bool  // the subscription ends in the next round, so that it can be changed
-	moved        bool  // the subscription ends in the next round, because Config.Moved returned true
-	waiters      []flushWaiter
-	dead         []Message     // messages that the position counts as done but that are not yet in the dead-letter stream
-	leftAt       time.Duration // when a consumer last left
-	storedAt     time.Duration
-	stored       uint64 // the machine's change number in the last stored position
-	skipped      uint64 // how many changes since then only skipped unwanted messages
-	round        uint64 // how often the goroutine has begun to read
+	mu             sync.Mutex
+	machine        *subscription.Machine
+	lot            *parking.Lot // the parked messages
+	consumers      map[uint64]*Consumer
+	endErr         error // why no consumer can join any more; nil while the subscription runs
+	repositioned   bool  // the subscription ends in the next round, so that it can be changed
+	moved          bool  // the subscription ends in the next round, because Config.Moved returned true
+	waiters        []flushWaiter
+	deadLetters    []Message     // messages that the position counts as done but that are not yet in the dead-letter stream
+	leftAt         time.Duration // when a consumer last left
+	storedAt       time.Duration
+	storedChange   uint64 // the machine's change number in the last stored position
+	skippedChanges uint64 // how many changes since then only skipped unwanted messages
+	round          uint64 // counts the iterations of run
 
 	// Only the runner's goroutine uses the fields below.
 	changed <-chan struct{} // closed when there may be more to read than after the last round
@@ -75,7 +75,7 @@ func (s *runner) hasMoved() bool {
 
 // run is the goroutine of a subscription.
 func (s *runner) run(ctx context.Context) {
-	defer s.parent.forget(s)
+	defer s.parent.removeRunner(s)
 	timer := s.clock.Timer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -88,7 +88,7 @@ func (s *runner) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			err = ErrClosed
 		}
-		if s.finish(err) {
+		if s.endIfDone(err) {
 			s.storeFinal(ctx)
 			return
 		}
@@ -123,7 +123,7 @@ func (s *runner) signalCaughtUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.consumers {
-		if !c.caughtUp && c.joined < s.round {
+		if !c.caughtUp && c.joinedRound < s.round {
 			c.caughtUp = true
 			c.wake()
 		}
@@ -143,7 +143,7 @@ func (s *runner) deliver() error {
 			return nil
 		}
 		if !d.Dead {
-			s.consumers[d.Consumer].take(d)
+			s.consumers[d.Consumer].enqueue(d)
 			continue
 		}
 		s.mu.Unlock()
@@ -153,7 +153,7 @@ func (s *runner) deliver() error {
 			return errors.Join(err, s.machine.Fail(d.ID, storeRetryDelay))
 		}
 		if _, open := s.machine.Holder(d.ID); found && open { // if the message is not open, its last consumer has acknowledged it after all
-			s.dead = append(s.dead, m)
+			s.deadLetters = append(s.deadLetters, m)
 		}
 		if err := s.machine.Done(d.ID); err != nil {
 			return err
@@ -177,7 +177,7 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	if s.lot.Full() {
 		wait = min(wait, roomCheckInterval)
 	}
-	if at, ok := s.machine.Wake(); ok {
+	if at, ok := s.machine.NextDeadline(); ok {
 		wait = min(wait, max(0, at-now))
 	}
 	if *failed != nil {
@@ -186,7 +186,7 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	if at, ok := s.lot.RecallAt(); ok {
 		wait = min(wait, parking.Until(at, s.clock.WallMs()))
 	}
-	if !s.lot.Unstored() && len(s.dead) == 0 {
+	if !s.lot.Unstored() && len(s.deadLetters) == 0 {
 		s.releaseWaiters(^uint64(0))
 		return wait
 	}
@@ -205,7 +205,7 @@ func (s *runner) storeDue(now time.Duration) time.Duration {
 	if at, ok := s.lot.StoreBy(); ok {
 		return min(due, now+parking.Until(at, s.clock.WallMs()))
 	}
-	if s.machine.Change()-s.stored == s.skipped && len(s.dead) == 0 && !s.machine.MayPark() {
+	if s.machine.Change()-s.storedChange == s.skippedChanges && len(s.deadLetters) == 0 && !s.machine.MayPark() {
 		return max(due, s.storedAt+skippedStoreInterval)
 	}
 	return due
@@ -235,7 +235,7 @@ func (s *runner) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	change, dead, skipped := c.Change, s.dead, s.skipped
+	change, dead, skipped := c.Change, s.deadLetters, s.skippedChanges
 	s.mu.Unlock()
 	err = s.stream.Store(ctx, c, dead)
 	s.mu.Lock()
@@ -243,10 +243,10 @@ func (s *runner) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.dead = s.dead[len(dead):]
+	s.deadLetters = s.deadLetters[len(dead):]
 	s.lot.Committed(c)
 	s.machine.Stored(change)
-	s.stored, s.skipped = change, s.skipped-skipped
+	s.storedChange, s.skippedChanges = change, s.skippedChanges-skipped
 	s.releaseWaiters(change)
 	return nil
 }
@@ -270,47 +270,47 @@ func (s *runner) endLeases(now time.Duration) time.Duration {
 	for _, c := range s.consumers {
 		switch {
 		case !c.leased:
-		case s.machine.Has(c.number) == 0:
+		case s.machine.InFlight(c.number) == 0:
 			s.remove(c, false)
-		case c.until <= now:
+		case c.leaseEnd <= now:
 			s.remove(c, true)
 		default:
-			wait = min(wait, c.until-now)
+			wait = min(wait, c.leaseEnd-now)
 		}
 	}
 	return wait
 }
 
-func (s *runner) remove(c *Consumer, vanished bool) {
+func (s *runner) remove(c *Consumer, crashed bool) {
 	if s.consumers[c.number] == nil {
 		return
 	}
 	delete(s.consumers, c.number)
 	s.leftAt = s.clock.Monotonic()
 	s.machine.Tick(s.leftAt) // the wait for a retry begins now
-	s.machine.Leave(c.number, vanished)
+	s.machine.Leave(c.number, crashed)
 	s.lot.Leave(c.number)
 	c.err, c.queue = ErrLeft, nil
 	c.wake()
 	s.wake()
 }
 
-// lingers reports whether a subscription without consumers waits for the next one. The caller holds mu.
-func (s *runner) lingers() bool {
+// isLingering reports whether a subscription without consumers waits for the next one. The caller holds mu.
+func (s *runner) isLingering() bool {
 	_, _, room := s.machine.Wanted()
 	return room < s.config.Window && s.clock.Monotonic() < s.leftAt+s.config.Linger
 }
 
-// finish ends the subscription after a permanent error or its last consumer, and reports whether it did. Without an error it first waits until
+// endIfDone ends the subscription after a permanent error or its last consumer, and reports whether it did. Without an error it first waits until
 // dead messages are in the dead-letter stream; after an error they go there when the next consumer joins.
-func (s *runner) finish(err error) bool {
+func (s *runner) endIfDone(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if errors.Is(err, ErrGone) || errors.Is(err, ErrStalePosition) || errors.Is(err, ErrClosed) {
 		s.endErr = err
 	} else if s.repositioned {
 		s.endErr = ErrRepositioned
-	} else if len(s.consumers) == 0 && (err != nil || !s.lingers() && !s.machine.HasExhausted()) {
+	} else if len(s.consumers) == 0 && (err != nil || !s.isLingering() && !s.machine.HasExhausted()) {
 		s.endErr = ErrLeft
 	}
 	if s.endErr == nil {
@@ -331,7 +331,7 @@ func (s *runner) storeFinal(ctx context.Context) {
 	<-s.storing
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if errors.Is(s.endErr, ErrGone) || errors.Is(s.endErr, ErrStalePosition) || !s.lot.Unstored() && len(s.dead) == 0 {
+	if errors.Is(s.endErr, ErrGone) || errors.Is(s.endErr, ErrStalePosition) || !s.lot.Unstored() && len(s.deadLetters) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)

@@ -15,22 +15,21 @@ type Scan struct {
 	After  subscription.ID
 	Wanted func(*Message) bool // nil for all
 
-	// The scan ends with the batch that reaches one of these limits. Only messages that it returns count, so a long batch that was
-	// passed does not end it.
+	// The scan ends with the batch that reaches one of these limits. Only returned messages count, so skipping a long batch does not end it.
 	MaxMessages, MaxBytes int
 	Exact                 bool // the scan ends within a batch, so that it never exceeds MaxMessages
 }
 
-// Scanned is the result of a Scan.
-type Scanned struct {
+// ScanResult is the result of a Scan.
+type ScanResult struct {
 	Messages []Message
 	End      subscription.ID // the offset at which the next scan continues
 	More     bool            // a limit has ended the scan, so the stream may have more
 }
 
 // Run reads a stream. The messages of the result reuse the memory of buffer.
-func (s Scan) Run(read ReadFunc, buffer []Message) (Scanned, error) {
-	out, from, bytes := Scanned{Messages: buffer[:0], End: s.After}, s.After.Number, 0
+func (s Scan) Run(read ReadFunc, buffer []Message) (ScanResult, error) {
+	out, from, bytes := ScanResult{Messages: buffer[:0], End: s.After}, s.After.Number, 0
 	if s.After.Index == math.MaxUint32 {
 		from++
 	}

@@ -21,11 +21,11 @@ type Subscriptions struct {
 	stop  context.CancelFunc
 	work  sync.WaitGroup
 
-	mu   sync.Mutex
-	open map[string]*runner
+	mu      sync.Mutex
+	runners map[string]*runner
 	// retries keeps the backoff of failed messages that are not parked while their subscription has no consumers.
-	retries map[string]retrySchedule
-	next    atomic.Uint64 // number of the last consumer
+	retries      map[string]retrySchedule
+	lastConsumer atomic.Uint64 // number of the last consumer
 }
 
 type retrySchedule struct {
@@ -35,8 +35,8 @@ type retrySchedule struct {
 
 // NewSubscriptions returns an empty set of subscriptions. Close ends its goroutines.
 func NewSubscriptions(clock env.Clock) *Subscriptions {
-	b := &Subscriptions{clock: clock, open: map[string]*runner{}, retries: map[string]retrySchedule{}}
-	b.next.Store(uint64(max(0, clock.WallMs())) << 20) // start above the numbers of earlier runs, so that an old lease matches no new consumer
+	b := &Subscriptions{clock: clock, runners: map[string]*runner{}, retries: map[string]retrySchedule{}}
+	b.lastConsumer.Store(uint64(max(0, clock.WallMs())) << 20) // start above the numbers of earlier runs, so that an old lease matches no new consumer
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	return b
 }
@@ -49,7 +49,7 @@ func (b *Subscriptions) Close() {
 	b.work.Wait()
 }
 
-// Start is what a subscription begins with when its first consumer joins.
+// Start is the initial state and configuration of a subscription, loaded when its first consumer joins.
 type Start struct {
 	Stream   Stream
 	Config   Config
@@ -67,8 +67,8 @@ func (b *Subscriptions) Join(ctx context.Context, name string, window int, mode 
 	return b.JoinWith(ctx, make(chan struct{}, 1), name, window, mode, start)
 }
 
-// JoinWith is Join for a consumer of several subscriptions, which polls each with Ready and Try. It passes all of them one channel of
-// capacity one, which is signalled when one of them has changed.
+// JoinWith is Join for a consumer of several subscriptions, which polls each with Ready and TryNext. It passes all of them one
+// channel of capacity one, which is signalled when one of them has changed.
 func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name string, window int, mode subscription.Mode, start func() (Start, error)) (*Consumer, error) {
 	var c *Consumer
 	err := b.withLocked(ctx, name, func(s *runner, created bool) error {
@@ -80,23 +80,23 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			s.stream, s.config, s.reader.stream = initial.Stream, initial.Config, initial.Stream
 			s.reader.wanted = initial.Config.Wanted
 			s.machine = subscription.New(initial.Config.Config, initial.Position)
-			s.machine.Delay(b.retriesOf(name))
-			s.machine.Tried(initial.Failed)
+			s.machine.RestoreRetries(b.takeRetries(name))
+			s.machine.RestoreAttempts(initial.Failed)
 			s.parked = initial.Parked
 			if s.lot, err = parking.Open(s.parked, s.machine); err != nil {
 				return err
 			}
-		} else if len(s.consumers) == 0 && !s.lingers() || s.hasMoved() { // the runner is about to end, and this consumer may bring a different Start
+		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() { // the runner is about to end, and this consumer may bring a different Start
 			return errEnding
 		}
 		if s.config.Mode != mode {
 			return ErrMode
 		}
-		number := b.next.Add(1)
+		number := b.lastConsumer.Add(1)
 		if err := s.machine.Join(number, window); err != nil {
 			return err
 		}
-		c = &Consumer{runner: s, number: number, window: window, joined: s.round, ready: ready}
+		c = &Consumer{runner: s, number: number, window: window, joinedRound: s.round, ready: ready}
 		s.consumers[c.number] = c
 		s.wake()
 		return nil
@@ -134,7 +134,7 @@ func (b *Subscriptions) Replace(ctx context.Context, name string, change func() 
 // Consumer returns the consumer with a number, or nil if it has left.
 func (b *Subscriptions) Consumer(name string, number uint64) *Consumer {
 	b.mu.Lock()
-	s := b.open[name]
+	s := b.runners[name]
 	b.mu.Unlock()
 	if s == nil {
 		return nil
@@ -147,7 +147,7 @@ func (b *Subscriptions) Consumer(name string, number uint64) *Consumer {
 // Consumers counts the consumers of a subscription.
 func (b *Subscriptions) Consumers(name string) int {
 	b.mu.Lock()
-	s := b.open[name]
+	s := b.runners[name]
 	b.mu.Unlock()
 	if s == nil {
 		return 0
@@ -161,13 +161,13 @@ func (b *Subscriptions) Consumers(name string) int {
 func (b *Subscriptions) Running(name string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.open[name] != nil
+	return b.runners[name] != nil
 }
 
 // withLocked calls do with the subscription locked. A newly created subscription starts its goroutine if do has added a consumer.
 func (b *Subscriptions) withLocked(ctx context.Context, name string, do func(s *runner, created bool) error) error {
 	for {
-		s, created, err := b.find(name)
+		s, created, err := b.getOrCreate(name)
 		if err != nil {
 			return err
 		}
@@ -184,7 +184,7 @@ func (b *Subscriptions) withLocked(ctx context.Context, name string, do func(s *
 		s.mu.Unlock()
 		switch {
 		case idle:
-			b.forget(s)
+			b.removeRunner(s)
 		case created:
 			go s.run(b.ctx)
 		}
@@ -199,29 +199,29 @@ func (b *Subscriptions) withLocked(ctx context.Context, name string, do func(s *
 	}
 }
 
-// find returns the runner of a subscription. If created is true, this call has made it, and it is locked.
-func (b *Subscriptions) find(name string) (s *runner, created bool, err error) {
+// getOrCreate returns the runner of a subscription. If created is true, this call has made it, and it is locked.
+func (b *Subscriptions) getOrCreate(name string) (s *runner, created bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ctx.Err() != nil {
 		return nil, false, ErrClosed
 	}
-	if s = b.open[name]; s != nil {
+	if s = b.runners[name]; s != nil {
 		return s, false, nil
 	}
 	s = &runner{parent: b, name: name, clock: b.clock, kick: make(chan struct{}, 1), ended: make(chan struct{}),
 		storing: make(chan struct{}, 1), consumers: map[uint64]*Consumer{}}
 	s.mu.Lock()
-	b.open[name] = s
+	b.runners[name] = s
 	b.work.Add(1)
 	return s, true, nil
 }
 
-// forget removes a subscription that has ended.
-func (b *Subscriptions) forget(s *runner) {
-	b.keepRetries(s)
+// removeRunner removes a subscription that has ended.
+func (b *Subscriptions) removeRunner(s *runner) {
+	b.saveRetries(s)
 	b.mu.Lock()
-	delete(b.open, s.name)
+	delete(b.runners, s.name)
 	b.mu.Unlock()
 	close(s.ended)
 	if s.config.Ended != nil {
@@ -230,9 +230,9 @@ func (b *Subscriptions) forget(s *runner) {
 	b.work.Done()
 }
 
-// keepRetries records when the failed messages of a subscription that has ended may be delivered again: a consumer that pulls leaves with its
+// saveRetries records when the failed messages of a subscription that has ended may be delivered again: a consumer that pulls leaves with its
 // last message, and the next one must not receive the failed ones at once.
-func (b *Subscriptions) keepRetries(s *runner) {
+func (b *Subscriptions) saveRetries(s *runner) {
 	s.mu.Lock()
 	var retries subscription.Retries
 	if s.machine != nil {
@@ -248,8 +248,8 @@ func (b *Subscriptions) keepRetries(s *runner) {
 	}
 }
 
-// retriesOf removes and returns what keepRetries has recorded.
-func (b *Subscriptions) retriesOf(name string) subscription.Retries {
+// takeRetries removes and returns what saveRetries has recorded.
+func (b *Subscriptions) takeRetries(name string) subscription.Retries {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	l := b.retries[name]

@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// The tags of a batch are stored as the name of its producer: tagFormat, then a byte of flags and the client (u64) for each message. Properties
-// would show to every reader, and every publisher could forge them. All versions replicate the name and show it to nobody.
+// The tags of a batch are stored as the name of its producer: tagFormat, then a byte of flags and the client (u64) for each
+// message. Message properties would not do, because every reader sees them and every publisher could forge them. All versions
+// replicate the producer name, and none exposes it.
 const (
 	tagFormat = messages.TagFormat
 	tagBytes  = messages.TagBytes

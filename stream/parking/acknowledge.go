@@ -6,22 +6,23 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// failure is a parked message whose last consumer may still acknowledge it. It is not stored, because consumers end with the lot.
-type failure struct {
+// failedDelivery is a parked message whose last consumer may still acknowledge it. It is kept only in memory, because consumers
+// do not outlive the Lot.
+type failedDelivery struct {
 	entry
 	consumer     uint64
 	acknowledged bool // the next commit removes its cells
 }
 
-func (w *writer) noteFailure(u subscription.Unfinished, e entry) {
+func (w *commitBuilder) recordFailure(u subscription.Unfinished, e entry) {
 	if u.FailedBy != 0 && u.Parking != subscription.NotParked {
-		w.failures = append(w.failures, failure{entry: e, consumer: u.FailedBy})
+		w.failures = append(w.failures, failedDelivery{entry: e, consumer: u.FailedBy})
 	}
 }
 
 // Leave forgets the failures of a consumer that has left.
 func (l *Lot) Leave(consumer uint64) {
-	maps.DeleteFunc(l.failures, func(_ Ref, f failure) bool { return f.consumer == consumer && !f.acknowledged })
+	maps.DeleteFunc(l.failures, func(_ Ref, f failedDelivery) bool { return f.consumer == consumer && !f.acknowledged })
 }
 
 // Acknowledge finishes a message that is parked or in transit (Machine.InTransit), and reports whether its last delivery went to this consumer.

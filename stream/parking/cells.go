@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// The cells of a lot. Numbers in keys are big-endian, those in values varints, and times Unix milliseconds.
+// This is the layout of the state table in which a Lot stores its parked messages. Numbers in keys are big-endian, those in
+// values varints, and times Unix milliseconds.
 //
 //	h                    version | messages | queues | skipped | sequence | first timer | newest stamp
 //	m | stamp | index    the copy of a message
@@ -38,7 +39,7 @@ type Ref struct {
 	Index uint32
 }
 
-func (r Ref) cell() []byte {
+func (r Ref) cellKey() []byte {
 	return binary.BigEndian.AppendUint32(codec.AppendStamp([]byte{copyCells}, r.Stamp), r.Index)
 }
 
@@ -51,7 +52,7 @@ type timer struct {
 // never is later than all timers.
 const never = math.MaxInt64
 
-func (t timer) cell() []byte {
+func (t timer) cellKey() []byte {
 	return binary.BigEndian.AppendUint64(state.AppendTime([]byte{timerCells}, t.at), t.sequence)
 }
 
@@ -68,6 +69,7 @@ func earlier(a, b timer) timer {
 	return b
 }
 
+// header holds the counters and scan bounds of a table. skipped counts the messages that expired while parked.
 type header struct {
 	messages, queues, skipped int64
 	sequence                  uint64      // the last sequence number that was given to a message
@@ -88,7 +90,7 @@ func (h *header) emptied() header {
 	return header{skipped: h.skipped, sequence: h.sequence, first: timer{at: never}}
 }
 
-// entry is what the machine needs to know of a parked message.
+// entry is the scheduling metadata of a parked message.
 type entry struct {
 	timer
 	ref    Ref
@@ -98,11 +100,11 @@ type entry struct {
 	queued bool  // it waits in the queue of its key, not alone
 }
 
-func (e *entry) cell() []byte {
+func (e *entry) cellKey() []byte {
 	if e.queued {
 		return queuedCell(e.key, e.sequence)
 	}
-	return e.timer.cell()
+	return e.timer.cellKey()
 }
 
 func (e *entry) encode() []byte {
@@ -118,7 +120,7 @@ func (e *entry) encode() []byte {
 
 // queue describes the messages of one key.
 type queue struct {
-	head timer  // it has the sequence of the first message
+	head timer  // timer of the first message
 	last uint64 // no message has a higher sequence
 }
 
@@ -139,16 +141,16 @@ type View struct {
 	// BatchOf returns the number that a batch has at this location.
 	BatchOf func(clock.Stamp) (number uint64, found bool, err error)
 
-	damage error
+	readErr error
 }
 
-func (v *View) err() error { return errors.Join(v.damage, v.Table.Err()) }
+func (v *View) err() error { return errors.Join(v.readErr, v.Table.Err()) }
 
-func (v *View) decoded(r *codec.Reader) bool {
-	if v.damage == nil {
-		v.damage = r.Done()
+func (v *View) finishDecode(r *codec.Reader) bool {
+	if v.readErr == nil {
+		v.readErr = r.Done()
 	}
-	return v.damage == nil
+	return v.readErr == nil
 }
 
 func (v *View) header() (h header) {
@@ -161,7 +163,7 @@ func (v *View) header() (h header) {
 		r.FailNewer("unknown version")
 	}
 	h = header{r.Varint(), r.Varint(), r.Varint(), r.Uvarint(), readTimer(&r), r.Stamp()}
-	v.decoded(&r)
+	v.finishDecode(&r)
 	return h
 }
 
@@ -172,11 +174,11 @@ func (v *View) queue(key uint64) (q queue, found bool) {
 	}
 	r := codec.NewReader("queue of parked messages", data)
 	q = queue{readTimer(&r), r.Uvarint()}
-	return q, v.decoded(&r)
+	return q, v.finishDecode(&r)
 }
 
 func (v *View) eachTimer(from timer, visit func(entry) bool) {
-	v.eachEntry(from.cell(), []byte{timerCells + 1}, visit)
+	v.eachEntry(from.cellKey(), []byte{timerCells + 1}, visit)
 }
 
 func (v *View) eachQueued(key, from uint64, visit func(entry) bool) {
@@ -187,18 +189,18 @@ func (v *View) eachEntry(from, to []byte, visit func(entry) bool) {
 	v.Table.Scan(from, to, func(_, data []byte) bool {
 		r := codec.NewReader("parked message", data)
 		e := entry{readTimer(&r), Ref{r.Stamp(), r.Uvarint32()}, r.Uvarint(), uint16(r.Uvarint32()), r.Varint(), r.Byte() == 1}
-		return v.decoded(&r) && visit(e)
+		return v.finishDecode(&r) && visit(e)
 	})
 }
 
-// CopyIn returns the copy of a message, or nil if the message is not parked. The source may be nil.
-func CopyIn(source Source, ref Ref) (data []byte, err error) {
+// ReadCopy returns the copy of a message, or nil if the message is not parked. The source may be nil.
+func ReadCopy(source Source, ref Ref) (data []byte, err error) {
 	if source == nil {
 		return nil, nil
 	}
 	err = source.ReadParked(func(v *View) error {
 		if !ref.Stamp.Less(v.Truncated) {
-			data, _ = v.Table.Get(ref.cell())
+			data, _ = v.Table.Get(ref.cellKey())
 		}
 		return v.err()
 	})
@@ -218,7 +220,7 @@ func (v *View) Summary() (Summary, error) {
 	if h.newest.Less(v.Truncated) {
 		h = h.emptied()
 	} else if !v.Truncated.IsZero() {
-		v.Table.Scan([]byte{copyCells}, Ref{Stamp: v.Truncated}.cell(), func(_, _ []byte) bool { h.messages--; return true })
+		v.Table.Scan([]byte{copyCells}, Ref{Stamp: v.Truncated}.cellKey(), func(_, _ []byte) bool { h.messages--; return true })
 	}
 	return Summary{Messages: h.messages, Skipped: h.skipped, Due: h.first.at}, v.err()
 }

@@ -7,20 +7,20 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// maxLeaving is how many messages may wait to be parked before StoreBy asks for a commit at once.
-const maxLeaving = 2000
+// maxPendingParks is how many messages may wait to be parked before StoreBy asks for a commit at once.
+const maxPendingParks = 2000
 
 // Unstored reports whether the position or the cells have changed since the last commit.
 func (l *Lot) Unstored() bool {
-	return l.machine.Unstored() || l.machine.MayPark() || l.leaving.messages > 0 || l.dropPending
+	return l.machine.Unstored() || l.machine.MayPark() || l.pending.messages > 0 || l.dropPending
 }
 
 // StoreBy returns the deadline of the next commit, in Unix milliseconds. A later commit would delay deliveries.
 func (l *Lot) StoreBy() (at int64, ok bool) {
-	if l.reparking || l.leaving.messages > min(maxLeaving, l.machine.Window/2) {
+	if l.reparking || l.pending.messages > min(maxPendingParks, l.machine.Window/2) {
 		return 0, true
 	}
-	return l.leaving.due, l.leaving.messages > 0
+	return l.pending.due, l.pending.messages > 0
 }
 
 // Copy is a message of the stream in the form in which it is parked.
@@ -38,9 +38,9 @@ type Commit struct {
 	Cells    state.Changes
 
 	header   header
-	earliest timer                     // of the timers that were set
-	parked   []subscription.Unfinished // they leave the window
-	failures []failure                 // those of them that were delivered
+	earliest timer                     // the earliest of the timers that this commit sets
+	parked   []subscription.Unfinished // messages that leave the window
+	failures []failedDelivery          // the parked messages that a consumer may still acknowledge
 	finished []subscription.ID         // recalled messages that are done
 	updated  map[subscription.ID]entry // recalled messages that stay in the window with another failed attempt
 }
@@ -50,12 +50,12 @@ type Commit struct {
 func (l *Lot) Prepare(nowMs int64, copyOf func(subscription.ID) (Copy, error)) (*Commit, error) {
 	c := &Commit{header: l.header, earliest: timer{at: never}}
 	unfinished := l.machine.Park()
-	l.countLeaving(unfinished, nowMs)
+	l.countPendingParks(unfinished, nowMs)
 	if l.source != nil && (len(unfinished)+len(l.recalled) > 0 || l.dropPending || !l.machine.Parks) {
 		err := l.source.ReadParked(func(v *View) error {
 			l.refresh(v)
 			c.header, c.Drop, c.updated = l.header, l.dropPending, map[subscription.ID]entry{}
-			w := writer{Commit: c, lot: l, view: v, nowMs: nowMs, copyOf: copyOf, touched: map[uint64]*queue{}, postponed: map[uint64]bool{}}
+			w := commitBuilder{Commit: c, lot: l, view: v, nowMs: nowMs, copyOf: copyOf, touched: map[uint64]*queue{}, postponed: map[uint64]bool{}}
 			return w.write(unfinished)
 		})
 		if err != nil {
@@ -70,11 +70,11 @@ func (l *Lot) Prepare(nowMs int64, copyOf func(subscription.ID) (Copy, error)) (
 	return c, nil
 }
 
-func (l *Lot) countLeaving(unfinished []subscription.Unfinished, nowMs int64) {
-	l.leaving = leaving{byKey: map[uint64]int{}}
+func (l *Lot) countPendingParks(unfinished []subscription.Unfinished, nowMs int64) {
+	l.pending = pendingParks{byKey: map[uint64]int{}}
 	for _, u := range unfinished {
 		if u.Parking != subscription.NotParked {
-			l.leaving.add(u.Parking, u.Key, nowMs+u.Wait.Milliseconds())
+			l.pending.add(u.Parking, u.Key, nowMs+u.Wait.Milliseconds())
 			l.reparking = l.reparking || l.recalled[u.ID].queued
 		}
 	}
@@ -83,18 +83,18 @@ func (l *Lot) countLeaving(unfinished []subscription.Unfinished, nowMs int64) {
 // Committed records that a commit is durable, and frees the room of the messages that it has parked.
 func (l *Lot) Committed(c *Commit) {
 	l.header, l.dropPending, l.reparking = c.header, false, false
-	l.unread = earlier(l.unread, c.earliest)
+	l.nextTimer = earlier(l.nextTimer, c.earliest)
 	for id, e := range c.updated {
-		l.remember(id, e)
+		l.addRecalled(id, e)
 	}
 	for _, id := range c.finished {
-		l.forget(id)
+		l.removeRecalled(id)
 	}
 	for _, u := range c.parked {
-		l.forget(u.ID)
+		l.removeRecalled(u.ID)
 		_ = l.machine.Done(u.ID) // it accepts every message that Park has selected
-		if l.leaving.messages--; u.Parking == subscription.ParkedByKey {
-			l.leaving.byKey[u.Key]--
+		if l.pending.messages--; u.Parking == subscription.ParkedByKey {
+			l.pending.byKey[u.Key]--
 		}
 	}
 	for _, f := range c.failures[:min(len(c.failures), max(0, l.machine.Window-len(l.failures)))] {
@@ -102,8 +102,8 @@ func (l *Lot) Committed(c *Commit) {
 	}
 }
 
-// writer derives the cells of a commit from the machine. It changes nothing of the lot, so a failed commit leaves no trace.
-type writer struct {
+// commitBuilder derives the table changes of a commit from the subscription.Machine. It does not change the Lot, so a failed commit leaves no trace.
+type commitBuilder struct {
 	*Commit
 	lot       *Lot
 	view      *View
@@ -113,7 +113,7 @@ type writer struct {
 	postponed map[uint64]bool   // keys with a message that has to wait for a later commit
 }
 
-func (w *writer) write(unfinished []subscription.Unfinished) error {
+func (w *commitBuilder) write(unfinished []subscription.Unfinished) error {
 	open := map[subscription.ID]bool{}
 	for _, u := range unfinished {
 		e, recalled := w.lot.recalled[u.ID]
@@ -123,7 +123,7 @@ func (w *writer) write(unfinished []subscription.Unfinished) error {
 		case recalled:
 			w.update(u, e)
 		case u.ID.Recalled(): // a truncation has removed it
-			w.leave(u)
+			w.recordParked(u)
 		case w.copyOf == nil || w.view.Table.Full():
 			w.postponed[u.Key] = w.postponed[u.Key] || byKey
 		default:
@@ -150,45 +150,46 @@ func (w *writer) write(unfinished []subscription.Unfinished) error {
 	return w.view.err()
 }
 
-func (w *writer) leave(u subscription.Unfinished) {
+func (w *commitBuilder) recordParked(u subscription.Unfinished) {
 	if u.Parking != subscription.NotParked {
 		w.parked = append(w.parked, u)
 	}
 }
 
-// timeOf returns when a message may be delivered.
-func (w *writer) timeOf(u subscription.Unfinished) int64 {
+// dueTime returns when a message may be delivered.
+func (w *commitBuilder) dueTime(u subscription.Unfinished) int64 {
 	return w.nowMs + (u.Wait + time.Millisecond - 1).Milliseconds()
 }
 
 // add parks a message of the stream.
-func (w *writer) add(u subscription.Unfinished) error {
+func (w *commitBuilder) add(u subscription.Unfinished) error {
 	m, err := w.copyOf(u.ID)
-	if w.leave(u); err != nil || m.Data == nil || m.Ref.Stamp.Less(w.view.Truncated) {
+	if w.recordParked(u); err != nil || m.Data == nil || m.Ref.Stamp.Less(w.view.Truncated) {
 		return err
 	}
 	w.header.messages++
 	w.header.sequence++
-	e := entry{timer{w.timeOf(u), w.header.sequence}, m.Ref, u.Key, u.Failed, max(w.nowMs, m.Due), u.Parking == subscription.ParkedByKey}
+	e := entry{timer{w.dueTime(u), w.header.sequence}, m.Ref, u.Key, u.Failed, max(w.nowMs, m.Due), u.Parking == subscription.ParkedByKey}
 	if u.Failed == 0 && !e.queued {
 		e.at = min(m.Due, never-1)
 	}
 	if w.header.newest.Less(m.Ref.Stamp) {
 		w.header.newest = m.Ref.Stamp
 	}
-	w.view.Table.Insert(m.Ref.cell(), m.Data)
-	w.view.Table.Insert(e.cell(), e.encode())
+	w.view.Table.Insert(m.Ref.cellKey(), m.Data)
+	w.view.Table.Insert(e.cellKey(), e.encode())
 	w.touch(e)
-	w.noteFailure(u, e)
+	w.recordFailure(u, e)
 	return nil
 }
 
-// update stores what has become of a recalled message. Its copy stays as it is.
-func (w *writer) update(u subscription.Unfinished, old entry) {
+// update stores the new attempt count, due time and queue of a recalled message, one that has returned from parking to the
+// window. Its copy is not rewritten.
+func (w *commitBuilder) update(u subscription.Unfinished, old entry) {
 	e := old
 	if u.Failed != e.failed {
-		e.failed, e.at = u.Failed, w.timeOf(u)
-		e.queued = e.queued || w.lot.ordered(e.key) // after a restart, only a queue holds back the rest of its key
+		e.failed, e.at = u.Failed, w.dueTime(u)
+		e.queued = e.queued || w.lot.isOrderedKey(e.key) // after a restart, only a queue holds back the rest of its key
 	}
 	if u.Parking != subscription.NotParked {
 		e.queued = u.Parking == subscription.ParkedByKey
@@ -201,33 +202,33 @@ func (w *writer) update(u subscription.Unfinished, old entry) {
 	}
 	if e != old {
 		w.remove(old)
-		w.view.Table.Put(e.cell(), e.encode())
+		w.view.Table.Put(e.cellKey(), e.encode())
 	}
 	w.touch(e)
-	w.noteFailure(u, e)
-	if w.leave(u); u.Parking == subscription.NotParked {
+	w.recordFailure(u, e)
+	if w.recordParked(u); u.Parking == subscription.NotParked {
 		w.updated[u.ID] = e
 	}
 }
 
 // finish removes a recalled message that is done.
-func (w *writer) finish(id subscription.ID, e entry) {
+func (w *commitBuilder) finish(id subscription.ID, e entry) {
 	w.remove(e)
-	w.view.Table.Delete(e.ref.cell())
+	w.view.Table.Delete(e.ref.cellKey())
 	w.finished = append(w.finished, id)
 	if w.header.messages--; w.lot.expired[id] {
 		w.header.skipped++
 	}
 }
 
-func (w *writer) remove(e entry) {
-	if w.view.Table.Delete(e.cell()); e.queued {
+func (w *commitBuilder) remove(e entry) {
+	if w.view.Table.Delete(e.cellKey()); e.queued {
 		w.touch(e)
 	}
 }
 
-// touch makes Recall look at the timer that leads to an entry. It deletes the timer of a queue, and setTimer writes the new one.
-func (w *writer) touch(e entry) {
+// touch ensures that Recall scans the timer of an entry. For a queued entry it deletes the queue's timer, and setTimer later writes the new one.
+func (w *commitBuilder) touch(e entry) {
 	if !e.queued {
 		w.earliest = earlier(w.earliest, e.timer)
 		return
@@ -235,7 +236,7 @@ func (w *writer) touch(e entry) {
 	if w.touched[e.key] == nil {
 		q, found := w.view.queue(e.key)
 		if found {
-			w.view.Table.Delete(q.head.cell())
+			w.view.Table.Delete(q.head.cellKey())
 		} else {
 			q.head = e.timer
 			w.header.queues++
@@ -246,7 +247,7 @@ func (w *writer) touch(e entry) {
 }
 
 // setTimer gives the first message of a queue its timer, or removes an empty queue.
-func (w *writer) setTimer(key uint64, q *queue) {
+func (w *commitBuilder) setTimer(key uint64, q *queue) {
 	var head entry
 	w.view.eachQueued(key, q.head.sequence, func(e entry) bool { head = e; return false })
 	switch {
@@ -261,5 +262,5 @@ func (w *writer) setTimer(key uint64, q *queue) {
 	}
 	q.head, w.earliest = head.timer, earlier(w.earliest, head.timer)
 	w.view.Table.Put(queueCell(key), q.encode())
-	w.view.Table.Put(head.timer.cell(), head.encode())
+	w.view.Table.Put(head.timer.cellKey(), head.encode())
 }

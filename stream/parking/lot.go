@@ -37,32 +37,32 @@ type Lot struct {
 	header      header // as committed
 	dropPending bool   // a truncation has removed all messages, and the next commit drops their cells
 
-	unread   timer // Recall has seen all earlier timers
-	recalled map[subscription.ID]entry
-	ids      map[Ref]subscription.ID  // of the recalled messages
-	expired  map[subscription.ID]bool // recalled only to be removed
-	queues   map[uint64]recalledQueue // by key
-	failures map[Ref]failure          // of parked messages; at most as many as the window holds
-	recalls  uint64                   // numbers the recalled messages
+	nextTimer timer // Recall has seen all earlier timers
+	recalled  map[subscription.ID]entry
+	ids       map[Ref]subscription.ID  // inverse of recalled
+	expired   map[subscription.ID]bool // recalled only to be removed
+	queues    map[uint64]recalledQueue // by key
+	failures  map[Ref]failedDelivery   // of parked messages; at most as many as the window holds
+	recallSeq uint64                   // numbers the recalled messages
 
-	leaving   leaving
-	reparking bool // recalled messages of a queue are leaving, so later ones must not be recalled
+	pending   pendingParks
+	reparking bool // recalled messages of a queue are being parked again, so later ones must not be recalled
 }
 
-// recalledQueue is the beginning of a queue that is in the window.
+// recalledQueue describes the prefix of a key's queue that is in the window.
 type recalledQueue struct {
 	messages int
 	last     uint64 // the sequence up to which the queue is recalled
 }
 
-// leaving describes the messages that are selected for parking and not committed.
-type leaving struct {
+// pendingParks describes the messages that are selected for parking and not committed.
+type pendingParks struct {
 	messages int
 	byKey    map[uint64]int // those that go to queues
 	due      int64          // none of them could be delivered before this time
 }
 
-func (g *leaving) add(how subscription.Parking, key uint64, due int64) {
+func (g *pendingParks) add(how subscription.Parking, key uint64, due int64) {
 	if g.messages++; g.messages == 1 || due < g.due {
 		g.due = due
 	}
@@ -73,7 +73,7 @@ func (g *leaving) add(how subscription.Parking, key uint64, due int64) {
 
 // Open returns the lot of a machine that has just started. With a nil source all messages stay in the window.
 func Open(source Source, machine *subscription.Machine) (*Lot, error) {
-	l := &Lot{source: source, machine: machine, leaving: leaving{byKey: map[uint64]int{}}}
+	l := &Lot{source: source, machine: machine, pending: pendingParks{byKey: map[uint64]int{}}}
 	l.reset(l.header.emptied())
 	if source == nil {
 		return l, nil
@@ -87,7 +87,7 @@ func Open(source Source, machine *subscription.Machine) (*Lot, error) {
 }
 
 func (l *Lot) reset(h header) {
-	l.header, l.unread, l.failures = h, h.first, map[Ref]failure{}
+	l.header, l.nextTimer, l.failures = h, h.first, map[Ref]failedDelivery{}
 	l.recalled, l.ids = map[subscription.ID]entry{}, map[Ref]subscription.ID{}
 	l.expired, l.queues = map[subscription.ID]bool{}, map[uint64]recalledQueue{}
 }
@@ -132,11 +132,11 @@ func (l *Lot) OfferNeedsCommit() bool {
 
 // Offer is Machine.Offer. It selects for parking the messages that are not due, and those whose key is parked.
 func (l *Lot) Offer(messages []Message, nowMs int64) error {
-	reads := l.header.queues > 0
-	for i := 0; i < len(messages) && !reads && l.header.messages > 0; i++ {
-		reads = !l.header.newest.Less(messages[i].Ref.Stamp)
+	needsTable := l.header.queues > 0
+	for i := 0; i < len(messages) && !needsTable && l.header.messages > 0; i++ {
+		needsTable = !l.header.newest.Less(messages[i].Ref.Stamp)
 	}
-	if !reads {
+	if !needsTable {
 		l.offer(messages, nil, nowMs)
 		return nil
 	}
@@ -145,7 +145,7 @@ func (l *Lot) Offer(messages []Message, nowMs int64) error {
 		for i := range messages {
 			m := &messages[i]
 			if !m.Done && !l.header.newest.Less(m.Ref.Stamp) {
-				_, m.Done = v.Table.Get(m.Ref.cell()) // a position goes back when a snapshot is installed
+				_, m.Done = v.Table.Get(m.Ref.cellKey()) // a position goes back when a snapshot is installed
 			}
 			l.loadQueue(v, m.Key, queues)
 		}
@@ -156,10 +156,12 @@ func (l *Lot) Offer(messages []Message, nowMs int64) error {
 	})
 }
 
-func (l *Lot) ordered(key uint64) bool { return key != 0 && l.machine.Mode == subscription.KeyShared }
+func (l *Lot) isOrderedKey(key uint64) bool {
+	return key != 0 && l.machine.Mode == subscription.KeyShared
+}
 
 func (l *Lot) loadQueue(v *View, key uint64, into map[uint64]queue) {
-	if l.header.queues > 0 && l.ordered(key) {
+	if l.header.queues > 0 && l.isOrderedKey(key) {
 		if q, found := v.queue(key); found {
 			into[key] = q
 		}
@@ -177,18 +179,18 @@ func (l *Lot) offer(messages []Message, queues map[uint64]queue, nowMs int64) {
 // route decides whether a message from outside the queues may stay in the window. q is the queue of its key, or zero.
 func (l *Lot) route(m subscription.Message, q queue, nowMs int64) subscription.Message {
 	behindQueue := l.queues[m.Key].last < q.last
-	behind := behindQueue || l.leaving.byKey[m.Key] > 0
+	behind := behindQueue || l.pending.byKey[m.Key] > 0
 	switch {
 	case m.Done:
 	case m.Delay > 0 && (behind || l.machine.Parks):
 		m.Parking = subscription.ParkedAlone
-		l.leaving.add(m.Parking, m.Key, nowMs+m.Delay.Milliseconds())
+		l.pending.add(m.Parking, m.Key, nowMs+m.Delay.Milliseconds())
 	case behindQueue:
 		m.Parking = subscription.ParkedByKey
-		l.leaving.add(m.Parking, m.Key, q.head.at)
+		l.pending.add(m.Parking, m.Key, q.head.at)
 	case behind:
 		m.Parking = subscription.ParkedByKey
-		l.leaving.add(m.Parking, m.Key, l.leaving.due)
+		l.pending.add(m.Parking, m.Key, l.pending.due)
 	}
 	return m
 }
@@ -196,7 +198,7 @@ func (l *Lot) route(m subscription.Message, q queue, nowMs int64) subscription.M
 // maxWaitMs is a year. It keeps sums of waits within a Duration.
 const maxWaitMs = 365 * 24 * 3600 * 1000
 
-// Until returns the wait for a time in Unix milliseconds, from zero to a year.
+// Until returns the time from nowMs to at, both in Unix milliseconds, clamped to between zero and a year.
 func Until(at, nowMs int64) time.Duration {
 	return time.Duration(min(max(at, nowMs)-nowMs, maxWaitMs)) * time.Millisecond
 }
@@ -213,8 +215,8 @@ func (l *Lot) Ref(id subscription.ID) (ref Ref, recalled bool) {
 	return e.ref, recalled
 }
 
-// remember records that a message is in the window.
-func (l *Lot) remember(id subscription.ID, e entry) {
+// addRecalled records that a message is in the window.
+func (l *Lot) addRecalled(id subscription.ID, e entry) {
 	if q := l.queues[e.key]; e.queued && !l.recalled[id].queued {
 		l.queues[e.key] = recalledQueue{q.messages + 1, max(q.last, e.sequence)}
 	}
@@ -222,8 +224,8 @@ func (l *Lot) remember(id subscription.ID, e entry) {
 	delete(l.failures, e.ref)
 }
 
-// forget records that a message has left the window.
-func (l *Lot) forget(id subscription.ID) {
+// removeRecalled records that a message has left the window.
+func (l *Lot) removeRecalled(id subscription.ID) {
 	e, ok := l.recalled[id]
 	if !ok {
 		return

@@ -113,7 +113,7 @@ func (w *world) deliver() {
 			w.check(fmt.Errorf("at %d, message %d is delivered: %+v", w.nowMs, i, *m))
 		}
 		waits := func(e published) bool { return e.key == m.key && e.due == 0 && !e.acked && !e.held }
-		if w.lot.ordered(m.key) && m.due == 0 && slices.ContainsFunc(w.messages[:i], waits) {
+		if w.lot.isOrderedKey(m.key) && m.due == 0 && slices.ContainsFunc(w.messages[:i], waits) {
 			w.check(fmt.Errorf("message %d overtakes %d", i, slices.IndexFunc(w.messages, waits)))
 		}
 		m.held, m.consumer, w.held = true, d.Consumer, append(w.held, d)

@@ -5,51 +5,52 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// minRecall shares the cost of a scan among several messages when consumers have room for few.
-const minRecall = 64
+// minRecallBatch shares the cost of a scan among several messages when consumers have room for few.
+const minRecallBatch = 64
 
 // RecallAt returns when Recall next has work to do, in Unix milliseconds, unless something else happens first.
 func (l *Lot) RecallAt() (at int64, ok bool) {
-	return l.unread.at, l.unread.at != never && !l.reparking && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
+	return l.nextTimer.at, l.nextTimer.at != never && !l.reparking && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
 }
 
-// Recall offers the machine parked messages whose time has come. Machine.Wanted must list no pending messages. first reports that
-// more are due and should be recalled before the stream is read. It is false after retries, which could otherwise starve new messages.
-func (l *Lot) Recall(nowMs int64) (first bool, err error) {
+// Recall moves the parked messages that are due back into the window of the subscription.Machine. Machine.Wanted must list no
+// pending messages. recallAgain reports that more are due and should be recalled before the stream is read. It is false after
+// retries, which could otherwise starve new messages.
+func (l *Lot) Recall(nowMs int64) (recallAgain bool, err error) {
 	if at, ok := l.RecallAt(); !ok || at > nowMs {
 		return false, nil
 	}
 	err = l.source.ReadParked(func(v *View) error {
 		l.refresh(v)
-		r := recall{Lot: l, view: v, nowMs: nowMs, limit: min(max(l.machine.Demand(), minRecall), l.machine.Window-len(l.recalled))}
+		r := recallScan{Lot: l, view: v, nowMs: nowMs, limit: min(max(l.machine.Demand(), minRecallBatch), l.machine.Window-len(l.recalled))}
 		unread := timer{at: never}
-		v.eachTimer(l.unread, func(e entry) bool {
+		v.eachTimer(l.nextTimer, func(e entry) bool {
 			if e.at > nowMs || !r.fire(e) {
 				unread = e.timer
 			}
 			return unread.at == never
 		})
 		if l.machine.Offer(r.messages); v.err() == nil {
-			l.unread, first = unread, unread.at <= nowMs && !r.retries
+			l.nextTimer, recallAgain = unread, unread.at <= nowMs && !r.hasRetries
 		}
 		return v.err()
 	})
-	return first, err
+	return recallAgain, err
 }
 
 func (l *Lot) nextID(ref Ref) subscription.ID {
-	l.recalls++
-	return subscription.ID{Number: subscription.FirstRecalled + l.recalls, Index: ref.Index}
+	l.recallSeq++
+	return subscription.ID{Number: subscription.FirstRecalled + l.recallSeq, Index: ref.Index}
 }
 
-// recall is one call of Recall.
-type recall struct {
+// recallScan is the state of one call of Recall.
+type recallScan struct {
 	*Lot
-	view     *View
-	nowMs    int64
-	limit    int
-	messages []subscription.Message
-	retries  bool // one of the messages has failed before
+	view       *View
+	nowMs      int64
+	limit      int
+	messages   []subscription.Message
+	hasRetries bool // one of the messages has failed before
 
 	// The batch that offsetOf looked up last.
 	stamp  clock.Stamp
@@ -58,14 +59,14 @@ type recall struct {
 }
 
 // fire recalls the messages of a timer, and reports whether there was room for all.
-func (r *recall) fire(e entry) (all bool) {
+func (r *recallScan) fire(e entry) (all bool) {
 	if !e.queued {
-		return r.take(e)
+		return r.recallEntry(e)
 	}
 	q, _ := r.view.queue(e.key)
 	all = true
 	r.view.eachQueued(e.key, max(e.sequence, r.queues[e.key].last+1), func(queued entry) bool {
-		all = r.take(queued)
+		all = r.recallEntry(queued)
 		return all
 	})
 	if have, ok := r.queues[e.key]; ok && all && r.view.err() == nil {
@@ -74,7 +75,8 @@ func (r *recall) fire(e entry) (all bool) {
 	return all
 }
 
-func (r *recall) take(e entry) bool {
+// recallEntry recalls one message, unless it is in the window already. It returns false at the limit or after a read error.
+func (r *recallScan) recallEntry(e entry) bool {
 	if _, recalled := r.ids[e.ref]; recalled {
 		return true
 	}
@@ -89,7 +91,7 @@ func (r *recall) take(e entry) bool {
 	id := r.nextID(e.ref)
 	m := subscription.Message{ID: id, Offset: offset, Key: e.key, Failed: e.failed, FailedBy: r.failures[e.ref].consumer, Done: e.ref.Stamp.Less(r.view.Truncated)}
 	if e.failed > 0 {
-		m.Delay, r.retries = Until(e.at, r.nowMs), true
+		m.Delay, r.hasRetries = Until(e.at, r.nowMs), true
 	}
 	if !m.Done && r.view.KeepMs > 0 && r.nowMs-e.since > r.view.KeepMs {
 		m.Done, r.expired[id] = true, true
@@ -97,16 +99,16 @@ func (r *recall) take(e entry) bool {
 	if !e.queued {
 		m = r.route(m, queues[e.key], r.nowMs)
 	}
-	r.remember(id, e)
+	r.addRecalled(id, e)
 	r.messages = append(r.messages, m)
 	return true
 }
 
 // offsetOf returns the Offset of a message. Cells cannot hold it, because it differs between locations.
-func (r *recall) offsetOf(ref Ref) subscription.ID {
-	if r.machine.Mode.Cumulative() && ref.Stamp != r.stamp && r.view.damage == nil {
+func (r *recallScan) offsetOf(ref Ref) subscription.ID {
+	if r.machine.Mode.Cumulative() && ref.Stamp != r.stamp && r.view.readErr == nil {
 		r.stamp = ref.Stamp
-		r.number, r.found, r.view.damage = r.view.BatchOf(ref.Stamp)
+		r.number, r.found, r.view.readErr = r.view.BatchOf(ref.Stamp)
 	}
 	if !r.found {
 		return subscription.ID{}

@@ -24,7 +24,7 @@ func Backlog(v *fabric.View, coll *fabric.Collection, p Partition, c Checkpoint)
 func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []Partition) ([]int64, error) {
 	checkpoints := make([]Checkpoint, len(all))
 	for i, p := range all {
-		r, _, err := s.header(v, p)
+		r, _, err := s.readHeader(v, p)
 		if err != nil {
 			return nil, err
 		}
@@ -32,7 +32,7 @@ func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []P
 	}
 	counts, err := countBacklogs(v, coll, all, checkpoints)
 	for i := range counts {
-		parked, err := s.parked(all[i]).Summary(v, coll)
+		parked, err := s.parkedTable(all[i]).Summary(v, coll)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +73,7 @@ func countBacklogs(v *fabric.View, coll *fabric.Collection, all []Partition, che
 	return counts, nil
 }
 
-// eachKey visits the keys of what the stream still has of a batch, until visit returns false.
+// eachKey visits the keys of a batch's messages that are still in the stream, until visit returns false.
 func eachKey(v *fabric.View, coll *fabric.Collection, stamp clock.Stamp, visit func(index uint32, key []byte) bool) error {
 	number, found, err := v.BatchOf(coll, stamp)
 	if err != nil || !found {
@@ -91,5 +91,5 @@ func eachKey(v *fabric.View, coll *fabric.Collection, stamp clock.Stamp, visit f
 // indexOf returns the index of the partition that holds a message, or -1. The origin identifies the location that published it.
 func indexOf(all []Partition, origin clock.Origin, key []byte) int {
 	group := messages.KeyGroup(key)
-	return slices.IndexFunc(all, func(p Partition) bool { return p.spans(origin) && (p.groups == 0 || int(p.group) == group) })
+	return slices.IndexFunc(all, func(p Partition) bool { return p.includesOrigin(origin) && (p.groups == 0 || int(p.group) == group) })
 }

@@ -15,13 +15,13 @@ type Status struct {
 	Home       clock.Origin
 	Term       string // empty if no location has claimed it
 	Checkpoint Checkpoint
-	Overdue    parking.Summary // of the parked messages if one of them is due, else zero
+	Overdue    parking.Summary // summary of the parked messages if one of them is due, else zero
 }
 
 // OwnedBy reports whether a location owns the partition.
 func (s *Status) OwnedBy(o clock.Origin) bool { return s.Home == o && s.Term != "" }
 
-// Claim is one transaction that begins new terms.
+// Claim is one transaction that takes ownership of partitions by beginning new terms.
 type Claim struct{ Partitions []Status }
 
 // Transaction returns the writes of the claim. Commit waits for their outcome even after its deadline, because a term that is committed

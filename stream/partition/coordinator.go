@@ -34,9 +34,9 @@ type Coordinator struct {
 }
 
 const (
-	maxSets      = 4096             // global subscriptions whose state is cached between requests
-	joinGrace    = time.Second      // how long a claimed partition stays here without consumers, so that they can join
-	purgeTimeout = 10 * time.Second // for removing the partitions of a removed subscription
+	maxSets         = 4096             // global subscriptions whose state is cached between requests
+	joinGracePeriod = time.Second      // how long a claimed partition stays here without consumers, so that they can join
+	purgeTimeout    = 10 * time.Second // for removing the partitions of a removed subscription
 )
 
 // Start returns a running coordinator. The caller stops it before closing the fabric.
@@ -82,19 +82,19 @@ func (c *Coordinator) Remove(ctx context.Context, s *Subscription) (fabric.Recei
 			return fabric.Receipt{}, err
 		}
 	}
-	receipt, err := s.Log.Fabric.Commit(ctx, removal(s.key))
+	receipt, err := s.Log.Fabric.Commit(ctx, removeTransaction(s.key))
 	if err == nil {
 		c.Purge(s)
 	}
 	return receipt, err
 }
 
-// Purge removes the partitions of a removed or moved subscription in the background. A document that it fails to remove only wastes space.
+// Purge removes the partitions of a removed or repositioned subscription in the background. A document that it fails to remove only wastes space.
 func (c *Coordinator) Purge(s *Subscription) {
 	c.spawn(purgeTimeout, func(ctx context.Context) {
 		for _, p := range s.Partitions() {
 			if _, found, err := s.Log.Fabric.Get(ctx, fabric.PartitionsCollection, s.Key(p)); err == nil && found {
-				_, _ = s.Log.Fabric.Commit(ctx, removal(s.Key(p)))
+				_, _ = s.Log.Fabric.Commit(ctx, removeTransaction(s.Key(p)))
 			}
 		}
 	})

@@ -113,11 +113,11 @@ func TestWorkerKeepsItsPartitionBetweenPulls(t *testing.T) {
 			"worker, other partition": {true, 2, false},
 			"client, own partition":   {false, 1, false},
 		} {
-			busy, ended := s.occupancy(OfOrigin(c.origin), c.worker)
+			busy, ended := s.pinCallbacks(OfOrigin(c.origin), c.worker)
 			if ended(); busy() != c.kept {
 				t.Errorf("%s: kept is %v, want %v", name, busy(), c.kept)
 			}
-			if <-time.After(joinGrace); busy() {
+			if <-time.After(joinGracePeriod); busy() {
 				t.Errorf("%s: the partition is kept although no consumer has joined again", name)
 			}
 		}

@@ -16,8 +16,9 @@ func KeyGroupOf(key []byte, groups uint32) uint32 {
 // KeyGroup returns the key group that the partition holds, and the number of groups. If keys do not matter, all are in one group.
 func (p *Partition) KeyGroup() (group, groups uint32) { return p.group, max(p.groups, 1) }
 
-// WantsBatch is Wanted for all messages of a batch that are in the partition's key group.
+// WantsBatch applies Wanted to a whole batch. It reports whether some of its messages in the partition's key group may be
+// wanted, and whether all are.
 func (t *Tracker) WantsBatch(stamp clock.Stamp) (some, all bool) {
-	some = t.spans(stamp.Origin) && !t.start.HasAll(stamp)
+	some = t.includesOrigin(stamp.Origin) && !t.start.HasAll(stamp)
 	return some, some && !t.start.Done.Covers(stamp)
 }

@@ -28,7 +28,7 @@ func (c *Coordinator) Holder(s *Subscription, p Partition, lease string) stream.
 
 // Receipt returns the receipt for a message of a lease. It names no consumer if the lease has none in the message's partition.
 func (c *Coordinator) Receipt(s *Subscription, lease, messageID string) (stream.Receipt, error) {
-	return c.receipt(s, lease, c.consumers(s, lease), messageID)
+	return c.receipt(s, lease, c.leaseholders(s, lease), messageID)
 }
 
 // leaseholder is a consumer whose lease has not ended.
@@ -37,7 +37,7 @@ type leaseholder struct {
 	consumer *delivery.Consumer
 }
 
-func (c *Coordinator) consumers(s *Subscription, lease string) (out []leaseholder) {
+func (c *Coordinator) leaseholders(s *Subscription, lease string) (out []leaseholder) {
 	for _, p := range s.Partitions() {
 		if h := c.Holder(s, p, lease); h.Number != 0 {
 			if k := h.Consumer(); k != nil {
@@ -48,7 +48,7 @@ func (c *Coordinator) consumers(s *Subscription, lease string) (out []leaseholde
 	return out
 }
 
-// receipt asks the consumers first, because finding the partition of a message in the stream means decoding its batch.
+// receipt implements Receipt. It checks the consumers first, because finding the partition of a message in the stream means decoding its batch.
 func (c *Coordinator) receipt(s *Subscription, lease string, consumers []leaseholder, messageID string) (stream.Receipt, error) {
 	ref, err := stream.ParseRef(messageID)
 	if err != nil {
@@ -72,7 +72,7 @@ func (c *Coordinator) receipt(s *Subscription, lease string, consumers []leaseho
 	return stream.Receipt{Holder: c.Holder(s, p, lease), ID: id}, err
 }
 
-// partitionOf returns the partition of a message. It has no name if the stream lacks the message.
+// partitionOf returns the partition of a message, or the zero Partition if the stream lacks the message.
 func (s *Subscription) partitionOf(ref parking.Ref) (p Partition, err error) {
 	v, coll, err := s.Log.Open()
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *Subscription) partitionOf(ref parking.Ref) (p Partition, err error) {
 func (c *Coordinator) AcknowledgeLease(ctx context.Context, s *Subscription, lease string, list []stream.Acknowledgement) error {
 	var first error
 	var consumers []*delivery.Consumer
-	holders := c.consumers(s, lease)
+	holders := c.leaseholders(s, lease)
 	for i := range list {
 		k, err := c.acknowledge(s, lease, holders, list[i])
 		if err != nil && first == nil {
@@ -126,15 +126,15 @@ func (c *Coordinator) acknowledge(s *Subscription, lease string, holders []lease
 	}
 	// A client whose reply was lost repeats an acknowledgement that is stored already.
 	ref, _ := stream.ParseRef(a.ID)
-	done, err := s.isDone(ref)
+	done, err := s.isAcknowledged(ref)
 	if err == nil && (a.Failed || !done) {
 		err = stream.LeaseExpired(lease, a.ID)
 	}
 	return nil, stream.Translate(err)
 }
 
-// isDone reports whether the acknowledgement of a message is stored.
-func (s *Subscription) isDone(ref parking.Ref) (bool, error) {
+// isAcknowledged reports whether the acknowledgement of a message is stored.
+func (s *Subscription) isAcknowledged(ref parking.Ref) (bool, error) {
 	p, err := s.partitionOf(ref)
 	if err != nil {
 		return false, err
@@ -144,7 +144,7 @@ func (s *Subscription) isDone(ref parking.Ref) (bool, error) {
 		return false, err
 	}
 	defer closeView(v)
-	_, doc, err := s.term(v, p)
+	_, doc, err := s.readTerm(v, p)
 	if err != nil {
 		return false, err
 	}
@@ -152,6 +152,6 @@ func (s *Subscription) isDone(ref parking.Ref) (bool, error) {
 	if passed, _ := checkpoint.Has(ref.Stamp, ref.Index); !passed || err != nil {
 		return false, err
 	}
-	parked, err := parking.CopyIn(s.parked(p), ref)
+	parked, err := parking.ReadCopy(s.parkedTable(p), ref)
 	return parked == nil, err
 }

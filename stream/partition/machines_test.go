@@ -68,8 +68,8 @@ func TestEarlyPollIsRepeated(t *testing.T) {
 		at  time.Duration
 		due bool
 	}{{time.Second, true}, {time.Second + PollInterval/2, false}, {time.Second + PollInterval, true}} {
-		if due := m.PollDue(c.at); due != c.due || m.Waiting() == due {
-			t.Errorf("at %v: due %v and waiting %v, want %v and %v", c.at, due, m.Waiting(), c.due, !c.due)
+		if due := m.PollDue(c.at); due != c.due || m.NeedsPoll() == due {
+			t.Errorf("at %v: due %v and waiting %v, want %v and %v", c.at, due, m.NeedsPoll(), c.due, !c.due)
 		}
 	}
 }

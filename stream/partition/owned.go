@@ -67,7 +67,7 @@ func (o *Owned) PositionWrites(p *subscription.Position) (writes []fabric.Positi
 // CommitWrites implements stream.PositionWriter.
 func (o *Owned) CommitWrites(c *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error) {
 	if writes, committed, err = o.PositionWrites(&c.Position); err == nil {
-		writes[0].Cells = o.sub.parked(o.Partition).Writes(c)
+		writes[0].Cells = o.sub.parkedTable(o.Partition).Writes(c)
 	}
 	return writes, committed, err
 }

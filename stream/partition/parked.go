@@ -5,12 +5,12 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// parked returns the table with the parked messages of a partition.
-func (s *Subscription) parked(p Partition) stream.ParkedTable {
+// parkedTable returns the table with the parked messages of a partition.
+func (s *Subscription) parkedTable(p Partition) stream.ParkedTable {
 	return stream.ParkedTable{Log: s.Log, ID: fabric.SubscriptionTable(s.key, s.ID, fabric.ParkedTablePrefix+p.Name), Replicated: true}
 }
 
-// ReadOverdue sets Overdue. The checkpoint has passed parked messages, so it does not show that they wait for a consumer.
+// ReadOverdue sets Overdue. The checkpoint advances past parked messages, so it does not show that they wait for a consumer.
 func (s *Status) ReadOverdue(v *fabric.View, coll *fabric.Collection, table stream.ParkedTable, nowMs int64) error {
 	parked, err := table.Summary(v, coll)
 	if parked.Messages > 0 && parked.Due <= nowMs {
@@ -26,7 +26,7 @@ func (s *Subscription) Skipped(v *fabric.View, coll *fabric.Collection) (uint64,
 		return 0, err
 	}
 	for _, p := range s.Partitions() {
-		parked, err := s.parked(p).Summary(v, coll)
+		parked, err := s.parkedTable(p).Summary(v, coll)
 		if err != nil {
 			return 0, err
 		}

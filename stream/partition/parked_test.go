@@ -313,7 +313,7 @@ func TestEarlierPositionsAreParked(t *testing.T) {
 		s.publish("", 0, "done", "next")
 		p := subscription.Position{Upto: subscription.ID{Number: 2}}
 		for i := range uint32(smallWindow) {
-			p.Left = append(p.Left, subscription.Left{ID: subscription.ID{Number: 1, Index: i}})
+			p.Left = append(p.Left, subscription.Unacked{ID: subscription.ID{Number: 1, Index: i}})
 		}
 		for range 2 {
 			if c := s.cursor(); s.global == nil {
@@ -380,7 +380,7 @@ func TestAnotherLocationClaimsOverdueMessages(t *testing.T) {
 		for later, want := range map[time.Duration]int{0: 0, time.Minute: 1} {
 			var other Scheduler
 			status, err := set.sub.Status(v, Whole())
-			check(t, errors.Join(err, other.Observe(v, coll, s.log.Core), status.ReadOverdue(v, coll, set.sub.parked(Whole()), time.Now().Add(later).UnixMilli())))
+			check(t, errors.Join(err, other.Observe(v, coll, s.log.Core), status.ReadOverdue(v, coll, set.sub.parkedTable(Whole()), time.Now().Add(later).UnixMilli())))
 			other.Select(0, 2, []Status{status})
 			if got := other.Select(stallTimeout, 2, []Status{status}); len(got) != want {
 				t.Errorf("after %v it claims %v", later, got)

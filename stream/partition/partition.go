@@ -81,13 +81,15 @@ func All(count int, origins []clock.Origin) (out []Partition) {
 	return out
 }
 
-// Holds reports whether a message belongs to the partition.
-func (p *Partition) Holds(origin clock.Origin, key []byte) bool {
+// Contains reports whether a message belongs to the partition.
+func (p *Partition) Contains(origin clock.Origin, key []byte) bool {
 	if p.groups == 0 {
-		return p.spans(origin)
+		return p.includesOrigin(origin)
 	}
 	return KeyGroupOf(key, p.groups) == p.group
 }
 
-// spans reports whether messages of an origin can belong to the partition.
-func (p *Partition) spans(origin clock.Origin) bool { return p.Origin == 0 || p.Origin == origin }
+// includesOrigin reports whether messages of an origin can belong to the partition.
+func (p *Partition) includesOrigin(origin clock.Origin) bool {
+	return p.Origin == 0 || p.Origin == origin
+}

@@ -51,7 +51,7 @@ func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, stream
 type puller struct {
 	set     *Set
 	request stream.PullRequest
-	worker  bool
+	worker  bool // the caller is a function or pipeline; see PullAsWorker
 
 	// Each key group reads all messages to find its own. So a pull begins with one group, and adds others while it has room.
 	// firstGroup rotates from pull to pull.
@@ -65,9 +65,9 @@ type puller struct {
 
 type partitionConsumer struct {
 	*delivery.Consumer
-	partition Partition
-	delivered bool // the pull returns messages of this partition
-	moved     bool // its term has ended
+	partition     Partition
+	delivered     bool // the pull returns messages of this partition
+	lostOwnership bool // its term has ended
 }
 
 func (p *puller) run(ctx context.Context) (stream.PullResult, error) {
@@ -101,7 +101,7 @@ func (p *puller) collect(ctx context.Context) error {
 		if err := p.join(ctx); err != nil {
 			return err
 		}
-		caughtUp, err := p.take()
+		caughtUp, err := p.drainReady()
 		if err == nil && caughtUp && p.groupCount < p.set.sub.Count && !p.full() {
 			p.groupCount *= 4
 			continue
@@ -160,7 +160,7 @@ func (p *puller) join(ctx context.Context) error {
 		k, err := coordinator.subscriptions.JoinWith(ctx, p.ready, sub.Key(part), p.request.Max, sub.Spec.Mode(), func() (delivery.Start, error) {
 			return p.start(part)
 		})
-		if errors.Is(err, delivery.ErrStalePosition) && !sub.Log.Replaced() {
+		if errors.Is(err, delivery.ErrStalePosition) && !sub.Log.IsStale() {
 			continue // another location has taken it
 		}
 		if err != nil {
@@ -176,7 +176,7 @@ func (p *puller) join(ctx context.Context) error {
 
 // start opens a partition for its first consumer.
 func (p *puller) start(part Partition) (delivery.Start, error) {
-	busy, ended := p.set.occupancy(part, p.worker)
+	busy, ended := p.set.pinCallbacks(part, p.worker)
 	o, err := p.set.Open(part, busy)
 	if err != nil {
 		return delivery.Start{}, err
@@ -186,29 +186,30 @@ func (p *puller) start(part Partition) (delivery.Start, error) {
 	config.Moved = func() bool { return errors.Is(o.Verify(), delivery.ErrStalePosition) }
 	config.Ended, config.Linger = ended, p.request.Linger
 	maps.DeleteFunc(o.failed, func(id subscription.ID, _ uint16) bool { return !o.Position.Upto.Less(id) })
-	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: maps.Clone(o.failed), Parked: p.set.sub.parked(part)}, nil
+	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: maps.Clone(o.failed), Parked: p.set.sub.parkedTable(part)}, nil
 }
 
-// occupancy returns busy, which reports whether this location keeps a partition, and ended, which is called after its last consumer has
-// left. A worker keeps the partition of its location for joinGrace longer.
-func (s *Set) occupancy(p Partition, worker bool) (busy func() bool, ended func()) {
+// pinCallbacks returns busy, which reports whether this location keeps a partition, and ended, which is called after its last
+// consumer has left. A worker keeps the partition of its location for joinGracePeriod longer.
+func (s *Set) pinCallbacks(p Partition, worker bool) (busy func() bool, ended func()) {
 	c, key := s.coordinator, s.sub.Key(p)
 	if !worker || p.Origin != s.sub.self() {
-		return func() bool { return c.subscriptions.Running(key) }, s.Idle
+		return func() bool { return c.subscriptions.Running(key) }, s.NotifyIdle
 	}
 	pin := c.newPin()
 	return func() bool { return c.subscriptions.Running(key) || pin.active() }, func() {
-		pin.extend(joinGrace)
+		pin.extend(joinGracePeriod)
 		c.spawn(claimTimeout, func(ctx context.Context) {
-			if env.Sleep(ctx, c.cfg.Clock, joinGrace) == nil {
-				s.Idle()
+			if env.Sleep(ctx, c.cfg.Clock, joinGracePeriod) == nil {
+				s.NotifyIdle()
 			}
 		})
 	}
 }
 
-// take takes the messages that are ready. caughtUp reports that the pull is full, or that every partition was read since its consumer joined.
-func (p *puller) take() (caughtUp bool, err error) {
+// drainReady collects the messages that are ready. caughtUp reports that the pull is full, or that every partition was read
+// since its consumer joined.
+func (p *puller) drainReady() (caughtUp bool, err error) {
 	caughtUp = true
 	for i := range p.consumers {
 		k := &p.consumers[i]
@@ -216,9 +217,9 @@ func (p *puller) take() (caughtUp bool, err error) {
 		caughtUp = caughtUp && read
 		holder := stream.Holder{Subscriptions: p.set.coordinator.subscriptions, Key: p.set.sub.Key(k.partition), Number: k.Number()}
 		for !p.full() {
-			d, ok, err := k.Try()
+			d, ok, err := k.TryNext()
 			if errors.Is(err, delivery.ErrStalePosition) {
-				k.moved = true
+				k.lostOwnership = true
 				break
 			}
 			if err != nil {
@@ -232,7 +233,7 @@ func (p *puller) take() (caughtUp bool, err error) {
 		}
 	}
 	joined := len(p.consumers)
-	if p.consumers = slices.DeleteFunc(p.consumers, func(k partitionConsumer) bool { return k.moved && !k.delivered }); len(p.consumers) < joined {
+	if p.consumers = slices.DeleteFunc(p.consumers, func(k partitionConsumer) bool { return k.lostOwnership && !k.delivered }); len(p.consumers) < joined {
 		caughtUp = false // this location may own the partition again in a later term
 		signal(p.ready)
 	}

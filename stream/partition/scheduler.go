@@ -34,22 +34,22 @@ type Scheduler struct {
 	Assignment *Assignment // nil if every location may own partitions
 
 	lastPoll      time.Duration
-	pollOwed      bool // the last PollDue returned false, so messages may have arrived unobserved
+	pollSkipped   bool // the last PollDue returned false, so messages may have arrived unobserved
 	claiming      bool // the partitions of the last Select are being claimed
 	claimedAtOnce bool // ClaimAtOnce has returned true
 }
 
 // PollDue reports whether the runner has to poll now, and counts that poll.
 func (m *Scheduler) PollDue(now time.Duration) bool {
-	if m.pollOwed = m.claiming || m.lastPoll != 0 && now-m.lastPoll < PollInterval; m.pollOwed {
+	if m.pollSkipped = m.claiming || m.lastPoll != 0 && now-m.lastPoll < PollInterval; m.pollSkipped {
 		return false
 	}
 	m.lastPoll = now
 	return true
 }
 
-// Waiting reports whether the runner has to poll again even if no further message arrives.
-func (m *Scheduler) Waiting() bool { return m.pollOwed || m.Watch.Waiting() }
+// NeedsPoll reports whether the runner has to poll again even if no further message arrives.
+func (m *Scheduler) NeedsPoll() bool { return m.pollSkipped || m.Watch.NeedsPoll() }
 
 // Select returns the partitions to claim now: one that has stalled, or those that are misplaced. They have the same home, so one
 // unreachable location does not hold up the partitions of another.
@@ -61,7 +61,7 @@ func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (
 			m.Forget(s.Partition)
 			continue
 		}
-		misplaced := m.misplaced(s, self)
+		misplaced := m.isMisplaced(s, self)
 		if len(wanted) > 0 && (s.Home != home || !misplaced) {
 			continue
 		}
@@ -103,9 +103,9 @@ func (m *Scheduler) reservedForAnother(p Partition, self clock.Origin) bool {
 	return m.Assignment != nil && m.Assignment.Fixed && preferred != 0 && preferred != self
 }
 
-// misplaced reports whether self should claim a partition even without a backlog. That holds for its own partition, which
+// isMisplaced reports whether self should claim a partition even without a backlog. That holds for its own partition, which
 // it may have missed while it was disconnected, and for a claimed partition whose owner violates the Assignment.
-func (m *Scheduler) misplaced(s *Status, self clock.Origin) bool {
+func (m *Scheduler) isMisplaced(s *Status, self clock.Origin) bool {
 	if m.Assignment == nil {
 		return s.Origin == self
 	}
@@ -128,7 +128,7 @@ type remotePartition struct {
 	claims     int             // claims attempted since the last progress
 }
 
-// Observe takes in the messages that have arrived since the last call.
+// Observe scans the batches that have arrived since the last call, to track the newest message of each origin.
 func (w *Watch) Observe(v *fabric.View, coll *fabric.Collection, core *fabric.Core) error {
 	if w.core != core {
 		_, next, err := v.Bounds(coll)
@@ -189,5 +189,5 @@ func (w *Watch) hasBacklog(p Partition, c *Checkpoint) bool {
 // Forget stops watching a partition, because this location owns it or it has no backlog.
 func (w *Watch) Forget(p Partition) { delete(w.remote, p.Name) }
 
-// Waiting reports whether some partition may become due, so that the runner has to keep polling.
-func (w *Watch) Waiting() bool { return len(w.remote) > 0 }
+// NeedsPoll reports whether some partition may become due, so that the runner has to keep polling.
+func (w *Watch) NeedsPoll() bool { return len(w.remote) > 0 }

@@ -21,7 +21,7 @@ type Set struct {
 
 // setState is shared by all Sets of a subscription, and outlives the requests of its consumers.
 type setState struct {
-	requesting atomic.Bool   // the claim of a Request is in flight
+	requesting atomic.Bool   // a RequestClaim is in flight
 	pulls      atomic.Uint32 // counts the pulls, which begin at different key groups
 
 	mu        sync.Mutex
@@ -50,7 +50,7 @@ func (s *Set) Owns(ctx context.Context, p Partition) (bool, error) {
 	s.mu.Lock()
 	atOnce := s.scheduler.ClaimAtOnce(p, self)
 	s.mu.Unlock()
-	return atOnce && s.coordinator.claim(ctx, s.sub, joinGrace, p) == nil, nil // Poll repeats a failed claim
+	return atOnce && s.coordinator.claim(ctx, s.sub, joinGracePeriod, p) == nil, nil // Poll repeats a failed claim
 }
 
 // Poll claims in the background what the Scheduler selects, and signals ready when that claim has finished.
@@ -73,7 +73,7 @@ func (s *Set) Poll(ready chan<- struct{}) error {
 	for _, p := range s.sub.Partitions() {
 		status, err := s.sub.Status(v, p)
 		if err == nil && !status.OwnedBy(s.sub.self()) {
-			err = status.ReadOverdue(v, coll, s.sub.parked(p), s.coordinator.cfg.Clock.WallMs())
+			err = status.ReadOverdue(v, coll, s.sub.parkedTable(p), s.coordinator.cfg.Clock.WallMs())
 		}
 		if err != nil {
 			return err
@@ -90,9 +90,9 @@ func (s *Set) Poll(ready chan<- struct{}) error {
 	return nil
 }
 
-// Request claims a partition in the background, and signals ready, which may be nil, when the claim has finished. It does nothing while
-// an earlier Request is in flight.
-func (s *Set) Request(p Partition, ready chan<- struct{}) {
+// RequestClaim claims a partition in the background, and signals ready, which may be nil, when the claim has finished. It does
+// nothing while the claim of an earlier call is in flight.
+func (s *Set) RequestClaim(p Partition, ready chan<- struct{}) {
 	if s.requesting.CompareAndSwap(false, true) {
 		s.claimInBackground([]Partition{p}, ready, func() { s.requesting.Store(false) })
 	}
@@ -100,7 +100,7 @@ func (s *Set) Request(p Partition, ready chan<- struct{}) {
 
 func (s *Set) claimInBackground(wanted []Partition, ready chan<- struct{}, finished func()) {
 	s.coordinator.spawn(claimTimeout, func(ctx context.Context) {
-		_ = s.coordinator.claim(ctx, s.sub, joinGrace, wanted...) // a later poll repeats a failed claim
+		_ = s.coordinator.claim(ctx, s.sub, joinGracePeriod, wanted...) // a later poll repeats a failed claim
 		finished()
 		signal(ready)
 	})
@@ -113,11 +113,11 @@ func signal(ready chan<- struct{}) {
 	}
 }
 
-// Waiting reports whether a later Poll may claim a partition even if no message arrives.
-func (s *Set) Waiting() bool {
+// NeedsPoll reports whether a later Poll may claim a partition even if no message arrives.
+func (s *Set) NeedsPoll() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.scheduler.Waiting()
+	return s.scheduler.NeedsPoll()
 }
 
 // Assign sets which locations own the partitions; nil allows all.
@@ -134,8 +134,8 @@ func (s *Set) Preferred(p Partition) clock.Origin {
 	return s.scheduler.Preferred(p)
 }
 
-// Idle tells the fabric that a busy callback passed to Open has become false, so that the fabric answers the locations that wait for those partitions.
-func (s *Set) Idle() { s.sub.Log.Core.Promises().RecheckPins() }
+// NotifyIdle tells the fabric that a busy callback passed to Open has become false, so that the fabric answers the locations that wait for those partitions.
+func (s *Set) NotifyIdle() { s.sub.Log.Core.Promises().RecheckPins() }
 
 // Open returns a partition that this location owns, or fails with delivery.ErrStalePosition. It returns the same Owned until another location or
 // term has advanced the partition. While busy is true, only the preferred location can take the partition away; busy must not wait for a commit.
@@ -147,7 +147,7 @@ func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
 		return nil, err
 	}
 	defer closeView(v)
-	r, doc, err := s.sub.header(v, p)
+	r, doc, err := s.sub.readHeader(v, p)
 	if err != nil || homeErr != nil || home != self || r.Term == "" {
 		return nil, errors.Join(delivery.ErrStalePosition, err, homeErr)
 	}

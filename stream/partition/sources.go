@@ -18,7 +18,7 @@ func RecordDeadLetterSources(ctx context.Context, f *fabric.Fabric) (err error) 
 		}
 		var deadLetters []string
 		err = errors.Join(err, v.Positions(&coll, func(p fabric.Position) bool {
-			if record, unreadable := stream.DecodeRecord(p.Data); unreadable == nil {
+			if record, decodeErr := stream.DecodeRecord(p.Data); decodeErr == nil {
 				deadLetters = append(deadLetters, record.Spec.DeadLetter)
 			}
 			return true

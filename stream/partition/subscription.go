@@ -18,13 +18,13 @@ import (
 type Subscription struct {
 	Log   stream.Log
 	Name  string
-	ID    string // changes when the subscription is moved or created again, which gives it new partitions
+	ID    string // changes when the subscription is repositioned or created again, which gives it new partitions
 	Spec  stream.Spec
 	Count int // the number of partitions; 0 for one per origin (incarnation of a location)
 	Start Checkpoint
 
-	key string // of the declaration
-	rev string // of the declaration; empty if it is not stored yet
+	key string // key of the declaration's document
+	rev string // revision of that document; empty if it is not stored yet
 }
 
 // NewID returns a random identifier, such as that of a subscription or a term.
@@ -135,14 +135,14 @@ func (s *Subscription) Write() (fabric.Write, error) {
 	return w, err
 }
 
-// removal returns the transaction that removes a declaration or the document of a partition.
-func removal(key string) fabric.Transaction {
+// removeTransaction returns the transaction that removes a declaration or the document of a partition.
+func removeTransaction(key string) fabric.Transaction {
 	w := fabric.NewWrite(fabric.Remove, fabric.PartitionsCollection, key, value.Value{})
 	w.IgnoreAbsent = true
 	return fabric.Transaction{Writes: []fabric.Write{w}}
 }
 
-// Verify fails with delivery.ErrRepositioned if the subscription was removed or moved since it was read.
+// Verify fails with delivery.ErrRepositioned if the subscription was removed or repositioned since it was read.
 func (s *Subscription) Verify() error {
 	current, err := Lookup(s.Log, s.Name)
 	if err == nil && (current == nil || current.ID != s.ID) {
@@ -179,7 +179,7 @@ type Record struct {
 
 // Record reads the stored state of a partition.
 func (s *Subscription) Record(v *fabric.View, p Partition) (Record, error) {
-	r, doc, err := s.header(v, p)
+	r, doc, err := s.readHeader(v, p)
 	if err != nil {
 		return r, err
 	}
@@ -188,9 +188,9 @@ func (s *Subscription) Record(v *fabric.View, p Partition) (Record, error) {
 	return r, err
 }
 
-// header reads the term and the checkpoint of a partition, and leaves the state, which can be large, in doc.
-func (s *Subscription) header(v *fabric.View, p Partition) (r Record, doc value.Value, err error) {
-	if r.Term, doc, err = s.term(v, p); err != nil {
+// readHeader reads the term and the checkpoint of a partition, and leaves the state, which can be large, in doc.
+func (s *Subscription) readHeader(v *fabric.View, p Partition) (r Record, doc value.Value, err error) {
+	if r.Term, doc, err = s.readTerm(v, p); err != nil {
 		return r, doc, err
 	}
 	var found bool
@@ -200,8 +200,8 @@ func (s *Subscription) header(v *fabric.View, p Partition) (r Record, doc value.
 	return r, doc, err
 }
 
-// term reads the term of a partition. doc is valid until the view is closed.
-func (s *Subscription) term(v *fabric.View, p Partition) (term string, doc value.Value, err error) {
+// readTerm reads the term of a partition. doc is valid until the view is closed.
+func (s *Subscription) readTerm(v *fabric.View, p Partition) (term string, doc value.Value, err error) {
 	d, found, err := v.Get(fabric.PartitionsCollection, s.Key(p))
 	if err != nil || !found {
 		return "", value.Null(), err
@@ -217,7 +217,7 @@ func (s *Subscription) Status(v *fabric.View, p Partition) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	r, _, err := s.header(v, p)
+	r, _, err := s.readHeader(v, p)
 	return Status{Partition: p, Key: s.Key(p), Home: home, Term: r.Term, Checkpoint: r.Checkpoint}, err
 }
 
@@ -233,7 +233,7 @@ func (s *Subscription) ownership(p Partition, self clock.Origin) (status Status,
 		return status, err
 	}
 	defer closeView(v)
-	status.Term, _, err = s.term(v, p)
+	status.Term, _, err = s.readTerm(v, p)
 	return status, err
 }
 

@@ -19,6 +19,7 @@ type Tracker struct {
 	ahead []numberedRun // the runs of start.Pending that the position has not reached
 }
 
+// numberedRun is a run, a range of consecutive messages of one batch, with the number of that batch at this location.
 type numberedRun struct {
 	number uint64
 	run    fabric.MessageRun
@@ -31,7 +32,7 @@ func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoin
 	visited, highest := uint64(0), uint64(0)
 	if t.next = next; err == nil {
 		err = v.EachStamp(coll, func(stamp clock.Stamp, number uint64) bool {
-			if number < t.next && p.spans(stamp.Origin) && !start.HasAll(stamp) {
+			if number < t.next && p.includesOrigin(stamp.Origin) && !start.HasAll(stamp) {
 				t.next = number
 			}
 			visited, highest = visited+1, max(highest, number)
@@ -60,7 +61,7 @@ func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoin
 
 // Wanted reports whether a message belongs to the partition and was not handled when the tracker began.
 func (t *Tracker) Wanted(stamp clock.Stamp, index uint32, key []byte) bool {
-	if !t.Holds(stamp.Origin, key) {
+	if !t.Contains(stamp.Origin, key) {
 		return false
 	}
 	done, _ := t.start.Has(stamp, index)
@@ -76,7 +77,7 @@ func (t *Tracker) Advance(v *fabric.View, coll *fabric.Collection, p *subscripti
 		if b.Number > p.Upto.Number {
 			return false
 		}
-		if t.spans(b.Stamp.Origin) {
+		if t.includesOrigin(b.Stamp.Origin) {
 			advanced.done = advanced.done.With(b.Stamp.Origin, max(b.Stamp.Time, advanced.done.At(b.Stamp.Origin)))
 		}
 		if advanced.next = b.Number + 1; b.Number == p.Upto.Number {
@@ -99,7 +100,7 @@ func (t *Tracker) Advance(v *fabric.View, coll *fabric.Collection, p *subscripti
 			pending = append(pending, fabric.MessageRun{Stamp: stamp, First: l.ID.Index, Last: l.ID.Index, Failed: l.Failed})
 		}
 	}
-	if uint64(p.Upto.Index)+1 < end && t.spans(last.Stamp.Origin) {
+	if uint64(p.Upto.Index)+1 < end && t.includesOrigin(last.Stamp.Origin) {
 		pending = t.appendUnhandled(pending, fabric.MessageRun{Stamp: last.Stamp, First: p.Upto.Index + 1, Last: uint32(end - 1)})
 	}
 	advanced.ahead = slices.DeleteFunc(slices.Clone(t.ahead), func(a numberedRun) bool { return a.number <= p.Upto.Number })
@@ -110,32 +111,32 @@ func (t *Tracker) Advance(v *fabric.View, coll *fabric.Collection, p *subscripti
 }
 
 // appendUnhandled appends the parts of a run that were not handled when the tracker began.
-func (t *Tracker) appendUnhandled(runs []fabric.MessageRun, of fabric.MessageRun) []fabric.MessageRun {
-	if !t.start.Done.Covers(of.Stamp) {
-		return append(runs, of)
+func (t *Tracker) appendUnhandled(runs []fabric.MessageRun, run fabric.MessageRun) []fabric.MessageRun {
+	if !t.start.Done.Covers(run.Stamp) {
+		return append(runs, run)
 	}
 	for _, r := range t.start.Pending {
-		if r.First, r.Last = max(r.First, of.First), min(r.Last, of.Last); r.Stamp == of.Stamp && r.First <= r.Last {
+		if r.First, r.Last = max(r.First, run.First), min(r.Last, run.Last); r.Stamp == run.Stamp && r.First <= r.Last {
 			runs = append(runs, r)
 		}
 	}
 	return runs
 }
 
-// At returns the checkpoint that covers all messages up to an offset.
-func At(v *fabric.View, coll *fabric.Collection, after subscription.ID) (Checkpoint, error) {
+// CheckpointAt returns the checkpoint that covers all messages up to an offset.
+func CheckpointAt(v *fabric.View, coll *fabric.Collection, after subscription.ID) (Checkpoint, error) {
 	t := Tracker{}
 	c, _, err := t.Advance(v, coll, &subscription.Position{Upto: after})
 	return c, err
 }
 
-// StartAt returns the checkpoint of a place that stream.Seek accepts.
+// StartAt returns the checkpoint for a start position; see stream.Seek for the values of from.
 func StartAt(v *fabric.View, coll *fabric.Collection, from string) (Checkpoint, error) {
 	after, err := stream.Seek(v, coll, from)
 	if err != nil {
 		return Checkpoint{}, err
 	}
-	c, err := At(v, coll, after)
+	c, err := CheckpointAt(v, coll, after)
 	if from == stream.FromLatest { // other locations may still have messages that this one has deleted
 		c.Done = c.Done.Max(v.Vector())
 	}

@@ -142,7 +142,7 @@ func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r pa
 	tracker, position, failed, err := partition.Begin(v, in, one, r)
 	p.must(err)
 	for _, m := range messages(v, in) {
-		if want := one.Holds(m.stamp.Origin, m.key) && !done[m.name()]; tracker.Wanted(m.stamp, m.id.Index, m.key) != want {
+		if want := one.Contains(m.stamp.Origin, m.key) && !done[m.name()]; tracker.Wanted(m.stamp, m.id.Index, m.key) != want {
 			p.t.Fatalf("%s is wanted: %v", m.name(), !want)
 		}
 		if !done[m.name()] && failed[m.id] != attempts[m.name()] {
@@ -167,7 +167,7 @@ func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r pa
 			}
 		}
 		for _, m := range messages(v, in) { // some of those that were passed over
-			i := slices.IndexFunc(position.Left, func(l subscription.Left) bool { return l.ID == m.id })
+			i := slices.IndexFunc(position.Left, func(l subscription.Unacked) bool { return l.ID == m.id })
 			if i >= 0 && chance.IntN(3) == 0 {
 				done[m.name()] = true
 				position.Left = slices.Delete(position.Left, i, i+1)
@@ -180,7 +180,7 @@ func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r pa
 				case !tracker.Wanted(m.stamp, m.id.Index, m.key):
 				case chance.IntN(3) == 0:
 					attempts[m.name()] += uint16(chance.IntN(2))
-					position.Left = append(position.Left, subscription.Left{ID: m.id, Failed: attempts[m.name()]})
+					position.Left = append(position.Left, subscription.Unacked{ID: m.id, Failed: attempts[m.name()]})
 				default:
 					done[m.name()] = true
 				}
@@ -189,7 +189,7 @@ func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r pa
 		r, current, err = current.Advance(v, in, &position)
 		p.must(err)
 		for _, m := range messages(v, in) {
-			if !one.Holds(m.stamp.Origin, m.key) {
+			if !one.Contains(m.stamp.Origin, m.key) {
 				continue
 			}
 			if got, tries := r.Has(m.stamp, m.id.Index); got != done[m.name()] || !got && tries != attempts[m.name()] {

@@ -28,8 +28,8 @@ type Message struct {
 	Tag        delivery.Tag
 }
 
-// retains reports whether a collection was made for retained messages. A user's collection of that name has permissions of its own.
-func retains(coll *fabric.Collection) bool {
+// isRetainedCollection reports whether a collection was made for retained messages. A user's collection of that name has permissions of its own.
+func isRetainedCollection(coll *fabric.Collection) bool {
 	return coll != nil && coll.Extra[fabric.RetainsOption] != ""
 }
 
@@ -46,7 +46,7 @@ func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
 			return err
 		}
 	}
-	if coll, _ := f.Collection(name); !retains(coll) {
+	if coll, _ := f.Collection(name); !isRetainedCollection(coll) {
 		return errcode.Fail(errcode.CollectionType, "%s cannot hold the retained messages of the stream: a collection of that name was made for something else", errcode.Quote(name))
 	}
 	return nil
@@ -95,7 +95,7 @@ func encode(m *Message, maxBytes int) value.Value {
 	}
 	doc := value.Object(members...)
 	if maxBytes > 0 {
-		withCopy := doc.With(fabric.RetainedCopy, value.String(base64.StdEncoding.EncodeToString(whole.Copy())))
+		withCopy := doc.With(fabric.RetainedCopy, value.String(base64.StdEncoding.EncodeToString(whole.EncodeCopy())))
 		if len(value.AppendJSON(nil, withCopy)) <= maxBytes {
 			return withCopy
 		}
@@ -103,9 +103,9 @@ func encode(m *Message, maxBytes int) value.Value {
 	return doc
 }
 
-// Copies maps each field that encodes other fields of its document to those fields. It is nil unless the collection has retained messages.
-func Copies(coll *fabric.Collection) map[string][]string {
-	if !retains(coll) {
+// DerivedFields maps each field that encodes other fields of its document to those fields. It is nil unless the collection has retained messages.
+func DerivedFields(coll *fabric.Collection) map[string][]string {
+	if !isRetainedCollection(coll) {
 		return nil
 	}
 	return map[string][]string{"payload": {"value"}, fabric.RetainedCopy: {"key", "value", "payload", "properties", "tag"}}
@@ -139,7 +139,7 @@ func documentKey(key string) string {
 // Get returns the retained message of a key.
 func Get(v *fabric.View, streamName, key string) (m Message, found bool, err error) {
 	name := streamName + stream.RetainedSuffix
-	if in, _ := v.Collection(name); !retains(in) {
+	if coll, _ := v.Collection(name); !isRetainedCollection(coll) {
 		return m, false, nil
 	}
 	d, found, err := v.Get(name, documentKey(key))
@@ -170,7 +170,7 @@ const pageSize = 100
 // Page returns retained messages whose keys begin with a prefix. The caller passes next as after to get the following page; it is empty at the end.
 func Page(v *fabric.View, streamName, prefix, after string) (out []Message, next string, err error) {
 	name := streamName + stream.RetainedSuffix
-	if coll, _ := v.Collection(name); !retains(coll) {
+	if coll, _ := v.Collection(name); !isRetainedCollection(coll) {
 		return nil, "", nil
 	}
 	keyPrefix := ""

@@ -5,7 +5,7 @@ import "slices"
 // HasExhausted reports whether a message has used up its attempts and is not yet on its way to the dead-letter stream.
 func (m *Machine) HasExhausted() bool {
 	return slices.ContainsFunc(m.items, func(it item) bool {
-		return it.state == deadLettering || it.state == failedUnstored && m.Attempts > 0 && it.failed >= m.Attempts
+		return it.state == deadLettering || it.state == failedUnstored && m.Attempts > 0 && it.failedAttempts >= m.Attempts
 	})
 }
 
@@ -30,15 +30,15 @@ func (m *Machine) FinishAck(id ID, committed bool) {
 	it := m.at(number)
 	switch {
 	case committed:
-		m.finish(it)
+		m.markDone(it)
 		m.trim()
 	case it.consumer != nil:
 		it.state = sent
 		if m.Timeout > 0 {
-			m.wake = min(m.wake, it.until)
+			m.nextDeadline = min(m.nextDeadline, it.deadline)
 		}
 	default:
 		it.state = ready
-		m.repeat(number)
+		m.requeue(number)
 	}
 }

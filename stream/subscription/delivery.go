@@ -24,14 +24,14 @@ func (m *Machine) Allow(number uint64, limit int) {
 		return
 	}
 	if c.limit = limit; limit > 0 || m.Mode != KeyShared {
-		m.unqueue(c)
+		m.releaseQueued(c)
 		return
 	}
 	c.queue = nil // Next queues a message again if the consumer still owns its key
 	for i := range m.items {
 		if it := &m.items[i]; it.consumer == c && it.state == ready {
 			m.release(it)
-			m.repeat(m.first + uint64(i))
+			m.requeue(m.first + uint64(i))
 		}
 	}
 }
@@ -41,13 +41,13 @@ func (m *Machine) Renew(number uint64) {
 	c := m.consumer(number)
 	for i := range m.items {
 		if it := &m.items[i]; c != nil && it.consumer == c {
-			it.until = m.now + m.Timeout
+			it.deadline = m.now + m.Timeout
 		}
 	}
 }
 
-// Has returns how many messages a consumer was sent and has not acknowledged.
-func (m *Machine) Has(number uint64) int {
+// InFlight returns how many messages a consumer was sent and has not acknowledged.
+func (m *Machine) InFlight(number uint64) int {
 	if c := m.consumer(number); c != nil {
 		return c.inFlight
 	}
@@ -61,13 +61,13 @@ func (m *Machine) Holder(id ID) (consumer uint64, open bool) {
 	if !ok || m.at(number).state == done {
 		return 0, false
 	}
-	return m.at(number).last, true
+	return m.at(number).lastConsumer, true
 }
 
 // Holds reports whether a consumer has a message.
 func (m *Machine) Holds(consumer uint64, id ID) bool {
 	number, ok := m.find(id)
-	return ok && m.at(number).state == sent && m.at(number).last == consumer
+	return ok && m.at(number).state == sent && m.at(number).lastConsumer == consumer
 }
 
 // Release returns a message that its consumer has not begun to handle. That does not count as a failed attempt.
@@ -75,8 +75,8 @@ func (m *Machine) Release(id ID) {
 	if number, ok := m.find(id); ok && m.at(number).state == sent {
 		it := m.at(number)
 		m.release(it)
-		it.state, it.last = ready, 0
-		m.repeat(number)
+		it.state, it.lastConsumer = ready, 0
+		m.requeue(number)
 	}
 }
 
@@ -89,9 +89,9 @@ func (m *Machine) consumer(number uint64) *consumer {
 	return nil
 }
 
-// Leave removes a consumer, whose messages go to other consumers. After a clean exit they go at once. If the consumer
-// vanished, each counts a failed attempt, since one of them may have caused the crash.
-func (m *Machine) Leave(number uint64, vanished bool) {
+// Leave removes a consumer, whose messages go to other consumers. After a clean exit they go at once. If the consumer crashed,
+// each counts a failed attempt, since one of them may have been the cause.
+func (m *Machine) Leave(number uint64, crashed bool) {
 	c := m.consumer(number)
 	if c == nil {
 		return
@@ -105,12 +105,12 @@ func (m *Machine) Leave(number uint64, vanished bool) {
 			m.mayPark = m.mayPark || it.state == delayed
 		case it.state == committing:
 			m.release(it)
-		case it.state == sent && vanished:
+		case it.state == sent && crashed:
 			m.fail(number, 0)
 		default:
 			m.release(it)
 			it.state = ready
-			m.repeat(number)
+			m.requeue(number)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		m.dead = m.dead[1:]
 		if number >= m.first && m.at(number).state == deadLettering {
 			it := m.at(number)
-			return Delivery{ID: it.id, Failed: it.failed, Dead: true}, true
+			return Delivery{ID: it.id, Failed: it.failedAttempts, Dead: true}, true
 		}
 	}
 	for {
@@ -134,7 +134,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		var c *consumer
 		held := m.blocked.hold(it.key, number)
 		if !held {
-			if c = m.choose(it); c == nil {
+			if c = m.chooseConsumer(it); c == nil {
 				return Delivery{}, false
 			}
 		}
@@ -152,28 +152,28 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 			c.queue = slices.Insert(c.queue, at, number)
 			continue
 		}
-		it.state, it.consumer, it.delivered, it.last = sent, c, true, c.number
+		it.state, it.consumer, it.delivered, it.lastConsumer = sent, c, true, c.number
 		it.timedOut = false
 		c.inFlight++
 		if m.Timeout > 0 {
-			it.until = m.now + m.Timeout
-			m.wake = min(m.wake, it.until)
+			it.deadline = m.now + m.Timeout
+			m.nextDeadline = min(m.nextDeadline, it.deadline)
 		}
-		return Delivery{Consumer: c.number, ID: it.id, Failed: it.failed}, true
+		return Delivery{Consumer: c.number, ID: it.id, Failed: it.failedAttempts}, true
 	}
 }
 
-// choose returns the consumer that should receive a message, or nil if none can at the moment.
-func (m *Machine) choose(it *item) *consumer {
+// chooseConsumer returns the consumer that should receive a message, or nil if none can at the moment.
+func (m *Machine) chooseConsumer(it *item) *consumer {
 	switch {
 	case len(m.consumers) == 0:
 		return nil
 	case m.Mode == KeyShared && it.key != 0:
-		return m.ownerOf(it)
+		return m.bindToKeyOwner(it)
 	case m.Mode == Shared || m.Mode == KeyShared:
 		for range m.consumers {
-			m.turn = (m.turn + 1) % len(m.consumers)
-			if c := m.consumers[m.turn]; c.inFlight < c.limit {
+			m.roundRobin = (m.roundRobin + 1) % len(m.consumers)
+			if c := m.consumers[m.roundRobin]; c.inFlight < c.limit {
 				return c
 			}
 		}
@@ -185,15 +185,15 @@ func (m *Machine) choose(it *item) *consumer {
 	return nil
 }
 
-// ownerOf binds a message to the consumer that owns its key. A key without an owner is assigned by rendezvous hashing, so
+// bindToKeyOwner binds a message to the consumer that owns its key. A key without an owner is assigned by rendezvous hashing, so
 // that most keys stay with their consumer when others come and go. It returns nil for such a key if every consumer has the limit 0.
-func (m *Machine) ownerOf(it *item) *consumer {
+func (m *Machine) bindToKeyOwner(it *item) *consumer {
 	if it.consumer != nil {
 		return it.consumer
 	}
 	o := m.owners[it.key]
 	if o == nil {
-		o = &owner{}
+		o = &keyOwner{}
 		highest := uint64(0)
 		for _, c := range m.consumers {
 			if h := mix(it.key ^ mix(c.number)); c.limit > 0 && (o.consumer == nil || h > highest) {
@@ -228,7 +228,7 @@ func (m *Machine) unbind(number uint64) {
 		c.queue = slices.Delete(c.queue, at, at+1)
 	}
 	m.release(it)
-	m.unqueue(c)
+	m.releaseQueued(c)
 }
 
 // release takes a message from its consumer.
@@ -246,7 +246,7 @@ func (m *Machine) release(it *item) {
 	if it.state == sent || it.state == committing {
 		m.mayPark = m.mayPark || m.blocked[it.key] != nil
 		c.inFlight--
-		m.unqueue(c)
+		m.releaseQueued(c)
 		if o := m.owners[it.key]; o != nil && c.limit == 0 && m.detachIdleKey(o, it.key) {
 			delete(m.owners, it.key)
 		}
@@ -266,7 +266,7 @@ func (m *Machine) Done(id ID) error {
 	if !it.delivered && it.state != deadLettering && it.state != parking {
 		return ErrUndelivered
 	}
-	m.finish(it)
+	m.markDone(it)
 	m.trim()
 	return nil
 }
@@ -284,35 +284,35 @@ func (m *Machine) DoneUpTo(id ID) error {
 	items, offset := m.items, id
 	if ok {
 		items, offset = m.items[:number-m.first+1], m.at(number).offset
-		if offset == (ID{}) && m.at(number).failed > 0 { // any of the others may have followed its first delivery
+		if offset == (ID{}) && m.at(number).failedAttempts > 0 { // any of the others may have followed its first delivery
 			return m.Done(id)
 		}
 	}
 	for i := range items {
 		it := &items[i]
-		refused := m.Parks && !it.timedOut && it.failed > 0 && it.state != sent
+		toBeParked := m.Parks && !it.timedOut && it.failedAttempts > 0 && it.state != sent
 		unordered := !ok && it.id.Recalled() // it may have been delivered after the message
-		if it.id == id || it.delivered && !refused && !unordered && !offset.Less(it.offset) {
-			m.finish(it)
+		if it.id == id || it.delivered && !toBeParked && !unordered && !offset.Less(it.offset) {
+			m.markDone(it)
 		}
 	}
 	m.trim()
 	return nil
 }
 
-func (m *Machine) finish(it *item) {
+func (m *Machine) markDone(it *item) {
 	if it.state != done {
 		if m.Mode == KeyShared {
 			number, _ := m.find(it.id)
 			m.unbind(number)
-			m.repeat(m.blocked.unblock(it.key, number)...)
+			m.requeue(m.blocked.unblock(it.key, number)...)
 		}
 		m.release(it)
 		if it.state != parking { // the stored position has passed a parked message
 			m.changes++
 		}
 		it.state, it.delivered = done, it.delivered || it.failedBy != 0
-		m.finished++
+		m.doneCount++
 	}
 }
 
@@ -332,29 +332,29 @@ func (m *Machine) Fail(id ID, delay time.Duration) error {
 func (m *Machine) fail(number uint64, delay time.Duration) {
 	it := m.at(number)
 	m.release(it)
-	if it.failed < 1<<16-1 {
-		it.failed++
+	if it.failedAttempts < 1<<16-1 {
+		it.failedAttempts++
 	}
 	m.changes++
 	it.state, it.change = failedUnstored, m.changes
-	it.until = m.now + max(delay, backoff.Policy{Min: m.Backoff, Max: m.MaxBackoff}.Delay(int(it.failed)))
+	it.deadline = m.now + max(delay, backoff.Policy{Min: m.Backoff, Max: m.MaxBackoff}.Delay(int(it.failedAttempts)))
 	m.unstored = append(m.unstored, number)
 	m.blocked.block(it.key, number)
 }
 
-// resume continues with a message whose failed attempt is stored.
+// resume schedules the retry or the dead-lettering of a message whose failed attempt is now stored.
 func (m *Machine) resume(number uint64, it *item) {
 	switch {
-	case m.Attempts > 0 && it.failed >= m.Attempts:
+	case m.Attempts > 0 && it.failedAttempts >= m.Attempts:
 		it.state = deadLettering
 		m.dead = append(m.dead, number)
-	case it.until > m.now:
+	case it.deadline > m.now:
 		it.state = delayed
-		m.wake = min(m.wake, it.until)
+		m.nextDeadline = min(m.nextDeadline, it.deadline)
 	default:
 		it.state = ready
-		m.repeat(m.blocked.unblock(it.key, number)...)
-		m.repeat(number)
+		m.requeue(m.blocked.unblock(it.key, number)...)
+		m.requeue(number)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestKeyWaitsForRetry(t *testing.T) {
 		if m.Stored(change); c.restart {
 			retries := m.Retries()
 			m = New(config, p)
-			m.Delay(retries)
+			m.RestoreRetries(retries)
 			m.Offer([]Message{{ID: ID{Number: 1}, Key: 7}})
 			offer(m, 7, 7, 8)
 			check(m.Join(2, 1))

@@ -14,11 +14,11 @@ type Parking uint8
 // The kinds of parking.
 const (
 	NotParked   Parking = iota
-	ParkedAlone         // until its time
-	ParkedByKey         // until its time, and behind the other messages of its key that are parked in this way
+	ParkedAlone         // until it is due
+	ParkedByKey         // until it is due, and behind the other messages of its key that are parked in this way
 )
 
-// Unfinished is a message whose state belongs in cells: it is to be parked, or it was recalled.
+// Unfinished is a message whose state package parking has to store: it is about to be parked, or it was recalled from parking.
 type Unfinished struct {
 	ID       ID
 	Key      uint64
@@ -67,7 +67,7 @@ func (m *Machine) Park() (out []Unfinished) {
 		case it.countsAsDone():
 			continue
 		case it.state == parking:
-		case m.waitsLong(it, used) && (it.failed == 0 || m.blocked[it.key] == nil):
+		case m.shouldPark(it, used) && (it.failedAttempts == 0 || m.blocked[it.key] == nil):
 			it.park(ParkedAlone)
 		case keys[it.key]:
 			m.unbind(m.first + uint64(i))
@@ -77,7 +77,7 @@ func (m *Machine) Park() (out []Unfinished) {
 			it.failedBy = 0
 		}
 		if it.state == parking || it.id.Recalled() {
-			out = append(out, Unfinished{ID: it.id, Key: it.key, Failed: it.failed, Wait: it.wait(m.now), Parking: it.parking, FailedBy: it.failedBy})
+			out = append(out, Unfinished{ID: it.id, Key: it.key, Failed: it.failedAttempts, Wait: it.remainingDelay(m.now), Parking: it.parking, FailedBy: it.failedBy})
 		}
 	}
 	for key, parked := range keys {
@@ -97,11 +97,11 @@ func (m *Machine) keysToPark(used occupancy) map[uint64]bool {
 	keys := map[uint64]bool{}
 	for i := range m.items {
 		it := &m.items[i]
-		if m.blocked[it.key] == nil || it.state == done || it.state == parking || it.state == delayed && it.failed == 0 {
+		if m.blocked[it.key] == nil || it.state == done || it.state == parking || it.state == delayed && it.failedAttempts == 0 {
 			continue
 		}
 		if parks, seen := keys[it.key]; !seen {
-			keys[it.key] = m.waitsLong(it, used)
+			keys[it.key] = m.shouldPark(it, used)
 		} else if parks {
 			keys[it.key] = it.state == ready || it.state == delayed || it.state == failedUnstored
 		}
@@ -118,7 +118,7 @@ type occupancy struct {
 func (w *window) occupancy(now time.Duration, blocked blockedKeys) (used occupancy) {
 	for i := range w.items {
 		switch it := &w.items[i]; {
-		case it.timedOut && it.wait(now) > 0:
+		case it.timedOut && it.remainingDelay(now) > 0:
 			used.timedOut++
 		case it.state == ready && blocked[it.key] != nil:
 			used.held++
@@ -127,33 +127,33 @@ func (w *window) occupancy(now time.Duration, blocked blockedKeys) (used occupan
 	return used
 }
 
-// waitsLong reports whether a message waits for a time and can do so outside the window. After a timeout it stays while there is room,
+// shouldPark reports whether a message waits for a time and can do so outside the window. After a timeout it stays while there is room,
 // because a slow consumer may still acknowledge it.
-func (m *Machine) waitsLong(it *item, used occupancy) bool {
-	if !m.Parks || it.wait(m.now) == 0 || m.Attempts > 0 && it.failed >= m.Attempts {
+func (m *Machine) shouldPark(it *item, used occupancy) bool {
+	if !m.Parks || it.remainingDelay(m.now) == 0 || m.Attempts > 0 && it.failedAttempts >= m.Attempts {
 		return false
 	}
 	waiting := used.timedOut
-	if it.failed > 1 { // any backlog of a key fills the window, so the first timeout is exempt
+	if it.failedAttempts > 1 { // any backlog of a key fills the window, so the first timeout is exempt
 		waiting += used.held
 	}
-	return !it.timedOut || waiting > m.Window/2 || m.consumer(it.last) == nil
+	return !it.timedOut || waiting > m.Window/2 || m.consumer(it.lastConsumer) == nil
 }
 
-// wait returns how long the message may not be delivered.
-func (it *item) wait(now time.Duration) time.Duration {
+// remainingDelay returns the time until the message may be delivered.
+func (it *item) remainingDelay(now time.Duration) time.Duration {
 	if it.state != delayed && it.state != failedUnstored && it.state != parking {
 		return 0
 	}
-	return max(0, it.until-now)
+	return max(0, it.deadline-now)
 }
 
 func (it *item) park(how Parking) {
 	if it.state == ready {
-		it.until = 0 // it may be the timeout of an earlier delivery
+		it.deadline = 0 // it may be the timeout of an earlier delivery
 	}
 	if it.delivered {
-		it.failedBy = it.last
+		it.failedBy = it.lastConsumer
 	}
-	it.state, it.parking, it.delivered, it.last = parking, how, false, 0
+	it.state, it.parking, it.delivered, it.lastConsumer = parking, how, false, 0
 }

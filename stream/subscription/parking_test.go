@@ -38,7 +38,7 @@ func TestACumulativeAcknowledgementSparesFailedMessages(t *testing.T) {
 	t.Parallel()
 	m := parkingMachine(t, 10)
 	err := errors.Join(m.Fail(ID{Number: 2}, 0), m.DoneUpTo(ID{Number: 3}))
-	if p, _ := m.Position(); err != nil || len(p.Left) != 1 || p.Left[0] != (Left{ID{Number: 2}, 1}) {
+	if p, _ := m.Position(); err != nil || len(p.Left) != 1 || p.Left[0] != (Unacked{ID{Number: 2}, 1}) {
 		t.Errorf("the position is %+v, %v", p, err)
 	}
 }

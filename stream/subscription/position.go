@@ -36,14 +36,15 @@ func (a ID) compare(b ID) int {
 
 func sortIDs(list []ID) { slices.SortFunc(list, ID.compare) }
 
-// Position says which messages are done or parked: all up to Upto, but not those in Left.
+// Position is the durable progress of a subscription: all messages up to Upto are done (acknowledged or dead-lettered) or
+// parked, except those in Left.
 type Position struct {
 	Upto ID
-	Left []Left // in order
+	Left []Unacked // in order
 }
 
-// Left is a message at or before Position.Upto that is not done.
-type Left struct {
+// Unacked is a message at or before Position.Upto that is not done.
+type Unacked struct {
 	ID     ID
 	Failed uint16 // the number of failed attempts
 }
@@ -53,16 +54,16 @@ type Left struct {
 func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	p.Upto = m.doneUpTo
 	for id, failed := range m.pendingAttempts {
-		p.Left = append(p.Left, Left{id, failed})
+		p.Left = append(p.Left, Unacked{id, failed})
 	}
-	slices.SortFunc(p.Left, func(a, b Left) int { return a.ID.compare(b.ID) })
+	slices.SortFunc(p.Left, func(a, b Unacked) int { return a.ID.compare(b.ID) })
 	leaves := make(map[ID]bool, len(parked))
 	for _, id := range parked {
 		leaves[id] = true
 	}
 	passed := func(it *item) bool { return it.countsAsDone() || it.state == parking && leaves[it.id] }
 	untouched := func(it *item) bool {
-		return it.id.Recalled() || !passed(it) && it.failed == 0 && m.doneUpTo.Less(it.id)
+		return it.id.Recalled() || !passed(it) && it.failedAttempts == 0 && m.doneUpTo.Less(it.id)
 	}
 	last := len(m.items) - 1
 	for last >= 0 && untouched(&m.items[last]) {
@@ -74,7 +75,7 @@ func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 			continue
 		}
 		if !passed(it) {
-			p.Left = append(p.Left, Left{it.id, it.failed})
+			p.Left = append(p.Left, Unacked{it.id, it.failedAttempts})
 		}
 		if p.Upto.Less(it.id) {
 			p.Upto = it.id
@@ -90,16 +91,16 @@ func (it *item) countsAsDone() bool { return it.state == done || it.state == com
 func (m *Machine) Change() uint64 { return m.changes }
 
 // Unstored reports whether the position has changed since the one that was stored last.
-func (m *Machine) Unstored() bool { return m.changes > m.stored }
+func (m *Machine) Unstored() bool { return m.changes > m.storedChange }
 
 // Stored records that a position is durable. Messages whose failed attempts it counts may be delivered again.
 func (m *Machine) Stored(change uint64) {
-	m.stored = max(m.stored, change)
+	m.storedChange = max(m.storedChange, change)
 	n := 0
 	for _, number := range m.unstored {
 		if number >= m.first && m.at(number).state == failedUnstored {
 			it := m.at(number)
-			if it.change > m.stored {
+			if it.change > m.storedChange {
 				break
 			}
 			m.resume(number, it)
@@ -151,7 +152,7 @@ func DecodePosition(b []byte) (p Position, err error) {
 	previous := ID{}
 	for i := uint64(0); i < count && err == nil; i++ {
 		id := ID{previous.Number + next(1<<64-1-previous.Number), uint32(next(1<<32 - 1))}
-		p.Left = append(p.Left, Left{id, uint16(next(1<<16 - 1))})
+		p.Left = append(p.Left, Unacked{id, uint16(next(1<<16 - 1))})
 		if i > 0 && !previous.Less(id) || p.Upto.Less(id) {
 			return Position{}, errPosition
 		}

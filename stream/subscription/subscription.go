@@ -63,7 +63,7 @@ type Config struct {
 // Message is what the machine needs to know of a message.
 type Message struct {
 	ID       ID
-	Offset   ID            // of a recalled message in the stream, for DoneUpTo; zero if the stream has deleted it
+	Offset   ID            // for DoneUpTo: the original ID of a recalled message in the stream; zero if the stream has deleted it
 	Key      uint64        // hash of its key; 0 for none
 	Delay    time.Duration // before its first delivery, or before the retry of a recalled message
 	Failed   uint16        // attempts of a recalled message
@@ -80,19 +80,20 @@ type Delivery struct {
 	Dead     bool   // no consumer: the message goes to the dead-letter stream, then the runner calls Done
 }
 
-// The reasons for a refusal.
+// Errors that the Machine returns.
 var (
 	ErrTaken       = errors.New("the subscription is exclusive and has a consumer")
 	ErrUndelivered = errors.New("the message was not delivered since the location started: it will be delivered again")
 	ErrCumulative  = errors.New("cumulative acknowledgements need an exclusive or failover subscription")
 )
 
+// state is the delivery state of a message in the window.
 type state uint8
 
 const (
 	ready          state = iota
-	delayed              // until item.until
-	sent                 // to item.consumer, until item.until if there is a timeout
+	delayed              // until item.deadline
+	sent                 // to item.consumer, until item.deadline if there is a timeout
 	failedUnstored       // the failed attempt is not stored yet
 	deadLettering        // on its way to the dead-letter stream
 	committing           // a transaction that acknowledges it is being committed
@@ -102,19 +103,19 @@ const (
 
 // item is a message of the window.
 type item struct {
-	id        ID
-	offset    ID // in the stream; it differs from id only for a recalled message
-	key       uint64
-	until     time.Duration
-	consumer  *consumer // the consumer that holds the message or that it waits for; nil for none
-	change    uint64    // in state failedUnstored, the change that must be stored before the message proceeds
-	failed    uint16
-	state     state
-	parking   Parking
-	timedOut  bool   // its last delivery has ended with a timeout
-	delivered bool   // at least once
-	last      uint64 // the consumer that it was delivered to last
-	failedBy  uint64 // the value that last had when the message was selected for parking, which clears last
+	id             ID
+	offset         ID // in the stream; it differs from id only for a recalled message
+	key            uint64
+	deadline       time.Duration
+	consumer       *consumer // the consumer that holds the message or that it waits for; nil for none
+	change         uint64    // in state failedUnstored, the change that must be stored before the message proceeds
+	failedAttempts uint16
+	state          state
+	parking        Parking
+	timedOut       bool   // its last delivery has ended with a timeout
+	delivered      bool   // at least once
+	lastConsumer   uint64 // the consumer that it was delivered to last
+	failedBy       uint64 // the value of lastConsumer before parking cleared it
 }
 
 type consumer struct {
@@ -124,8 +125,8 @@ type consumer struct {
 	queue    []uint64 // with KeyShared, the messages of its keys that wait until it has room, in order
 }
 
-// owner is the consumer that a key is bound to, for as long as the consumer has messages with that key.
-type owner struct {
+// keyOwner is the consumer that a key is bound to, for as long as the consumer has messages with that key.
+type keyOwner struct {
 	consumer *consumer
 	messages int
 }
@@ -135,23 +136,23 @@ const never = time.Duration(1<<63 - 1)
 // Machine is the state of a subscription or partition.
 type Machine struct {
 	Config
-	now       time.Duration
-	consumers []*consumer // in the order of joining
-	turn      int         // Shared: the consumer that is asked first
-	owners    map[uint64]*owner
-	blocked   blockedKeys
+	now        time.Duration
+	consumers  []*consumer // in the order of joining
+	roundRobin int         // index of the consumer that was tried last
+	owners     map[uint64]*keyOwner
+	blocked    blockedKeys
 
 	window
-	mayPark bool          // see MayPark
-	dead    []uint64      // messages in state deadLettering that Next has not returned
-	wake    time.Duration // no item is due before this time
+	mayPark      bool          // see MayPark
+	dead         []uint64      // messages in state deadLettering that Next has not returned
+	nextDeadline time.Duration // no item is due before this time
 
 	pendingAttempts map[ID]uint16 // failed attempts of the messages in Position.Left, until they are offered
 	laterAttempts   map[ID]uint16 // failed attempts of messages after the stored position, until they are offered
 	retries         Retries       // when the failed messages may be delivered again
 	lastOffered     ID            // the last message that was offered
 	changes         uint64        // counts the changes of the position
-	stored          uint64        // the last change that is stored
+	storedChange    uint64        // the last change that is stored
 	unstored        []uint64      // items in state failedUnstored, in the order of their changes
 }
 
@@ -160,7 +161,7 @@ type Retries map[ID]time.Duration
 
 // New starts a machine at a stored position. The zero Position is the beginning of the stream.
 func New(c Config, p Position) *Machine {
-	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, lastOffered: p.Upto, window: window{doneUpTo: p.Upto, numbers: map[ID]uint64{}}}
+	m := &Machine{Config: c, nextDeadline: never, owners: map[uint64]*keyOwner{}, lastOffered: p.Upto, window: window{doneUpTo: p.Upto, numbers: map[ID]uint64{}}}
 	if c.Mode == KeyShared {
 		m.blocked = blockedKeys{}
 	}
@@ -180,7 +181,7 @@ func (m *Machine) Wanted() (pending []ID, after ID, limit int) {
 		pending = append(pending, id)
 	}
 	sortIDs(pending)
-	return pending, m.lastOffered, max(0, m.Window-len(m.items)+m.finished)
+	return pending, m.lastOffered, max(0, m.Window-len(m.items)+m.doneCount)
 }
 
 // Offer takes the messages that Wanted asked for, in order. Those that the stream has deleted are left out. If Wanted
@@ -190,30 +191,30 @@ func (m *Machine) Offer(messages []Message) {
 		m.changes++ // messages that the stream has deleted drop out of the position
 	}
 	for _, msg := range messages {
-		it := item{id: msg.ID, offset: msg.ID, key: msg.Key, failedBy: msg.FailedBy, failed: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
+		it := item{id: msg.ID, offset: msg.ID, key: msg.Key, failedBy: msg.FailedBy, failedAttempts: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
 		delete(m.laterAttempts, msg.ID)
 		if msg.ID.Recalled() {
 			it.offset = msg.Offset
 		}
-		if it.until = m.retries[msg.ID]; it.failed == 0 || msg.ID.Recalled() {
-			it.until = m.now + msg.Delay
+		if it.deadline = m.retries[msg.ID]; it.failedAttempts == 0 || msg.ID.Recalled() {
+			it.deadline = m.now + msg.Delay
 		}
 		switch {
 		case msg.Done:
 			it.state, it.delivered = done, msg.FailedBy != 0
-			m.finished++
+			m.doneCount++
 			m.changes++
 		case msg.Parking != NotParked:
 			it.state, it.parking = parking, msg.Parking
-		case m.Attempts > 0 && it.failed >= m.Attempts:
+		case m.Attempts > 0 && it.failedAttempts >= m.Attempts:
 			it.state = deadLettering
 			m.dead = append(m.dead, m.first+uint64(len(m.items)))
-		case msg.Delay > 0 && it.failed == 0:
+		case msg.Delay > 0 && it.failedAttempts == 0:
 			it.state = delayed
-			m.wake = min(m.wake, it.until)
-		case it.failed > 0 && it.until > m.now:
+			m.nextDeadline = min(m.nextDeadline, it.deadline)
+		case it.failedAttempts > 0 && it.deadline > m.now:
 			it.state = delayed
-			m.wake = min(m.wake, it.until)
+			m.nextDeadline = min(m.nextDeadline, it.deadline)
 			m.blocked.block(it.key, m.first+uint64(len(m.items)))
 		}
 		m.mayPark = m.mayPark || it.state == delayed || m.blocked[it.key] != nil
@@ -227,21 +228,21 @@ func (m *Machine) Offer(messages []Message) {
 	m.trim()
 }
 
-// Delay takes the Retries of the machine that stored the position. It has to be called before Offer.
-func (m *Machine) Delay(retries Retries) { m.retries = retries }
+// RestoreRetries sets the retry times from the machine that stored the position. It has to be called before Offer.
+func (m *Machine) RestoreRetries(retries Retries) { m.retries = retries }
 
-// Tried sets the failed attempts of messages after the position. The machine keeps the map.
-func (m *Machine) Tried(attempts map[ID]uint16) { m.laterAttempts = attempts }
+// RestoreAttempts sets the failed attempts of messages after the position. The machine keeps the map.
+func (m *Machine) RestoreAttempts(attempts map[ID]uint16) { m.laterAttempts = attempts }
 
 // Retries returns the failed messages that wait for another delivery.
 func (m *Machine) Retries() Retries {
 	out := maps.Clone(m.retries)
 	for i := range m.items {
-		if it := &m.items[i]; it.failed > 0 && !it.id.Recalled() && it.wait(m.now) > 0 {
+		if it := &m.items[i]; it.failedAttempts > 0 && !it.id.Recalled() && it.remainingDelay(m.now) > 0 {
 			if out == nil {
 				out = Retries{}
 			}
-			out[it.id] = it.until
+			out[it.id] = it.deadline
 		}
 	}
 	return out
@@ -259,7 +260,7 @@ func (m *Machine) trim() {
 	if len(m.items) == 0 && len(m.pendingAttempts) == 0 {
 		m.doneUpTo = m.lastOffered
 	}
-	if m.finished <= m.Window/2 {
+	if m.doneCount <= m.Window/2 {
 		return
 	}
 	lists := []*[]uint64{&m.dead, &m.unstored}
@@ -275,28 +276,30 @@ func (m *Machine) trim() {
 // Tick advances the time. Messages whose delay or timeout has ended can be delivered again.
 func (m *Machine) Tick(now time.Duration) {
 	m.now = max(m.now, now)
-	if m.now < m.wake {
+	if m.now < m.nextDeadline {
 		return
 	}
-	m.wake = never
+	m.nextDeadline = never
 	for i := range m.items {
 		it := &m.items[i]
 		number := m.first + uint64(i)
 		switch {
-		case it.state == delayed && it.until <= m.now:
+		case it.state == delayed && it.deadline <= m.now:
 			it.state = ready
-			m.repeat(m.blocked.unblock(it.key, number)...)
+			m.requeue(m.blocked.unblock(it.key, number)...)
 			if number < m.unexamined {
-				m.repeat(number)
+				m.requeue(number)
 			}
-		case it.state == sent && m.Timeout > 0 && it.until <= m.now:
+		case it.state == sent && m.Timeout > 0 && it.deadline <= m.now:
 			m.fail(number, 0)
 			it.timedOut = true
 		case it.state == delayed, it.state == sent && m.Timeout > 0:
-			m.wake = min(m.wake, it.until)
+			m.nextDeadline = min(m.nextDeadline, it.deadline)
 		}
 	}
 }
 
-// Wake returns when Tick next has work to do, unless something else happens first.
-func (m *Machine) Wake() (at time.Duration, ok bool) { return m.wake, m.wake != never }
+// NextDeadline returns when Tick next has work to do, unless something else happens first.
+func (m *Machine) NextDeadline() (at time.Duration, ok bool) {
+	return m.nextDeadline, m.nextDeadline != never
+}

@@ -171,8 +171,8 @@ func (r *runner) check(t *rapid.T, d Delivery, m *expected) {
 			t.Fatalf("%v was delivered before %v of the same key", d.ID, other.message.ID)
 		}
 	}
-	if !there || has > most || has != r.m.Has(d.Consumer) {
-		t.Fatalf("consumer %d (there: %v) has %d messages and takes %d; the machine says %d", d.Consumer, there, has, most, r.m.Has(d.Consumer))
+	if !there || has > most || has != r.m.InFlight(d.Consumer) {
+		t.Fatalf("consumer %d (there: %v) has %d messages and takes %d; the machine says %d", d.Consumer, there, has, most, r.m.InFlight(d.Consumer))
 	}
 	if r.m.Mode <= Failover && !r.troubled && m.message.Delay == 0 {
 		if !r.last.Less(d.ID) {
@@ -297,7 +297,7 @@ func (r *runner) write(t *rapid.T) {
 	}
 	r.written = snapshot{position: p, change: change}
 	for _, m := range r.messages {
-		at, left := slices.BinarySearchFunc(p.Left, m.message.ID, func(l Left, id ID) int { return l.ID.compare(id) })
+		at, left := slices.BinarySearchFunc(p.Left, m.message.ID, func(l Unacked, id ID) int { return l.ID.compare(id) })
 		if done := !p.Upto.Less(m.message.ID) && !left; done != m.done || left && p.Left[at].Failed != m.failed {
 			t.Fatalf("%v: done %v, failed %d times; the position is %+v", m.message.ID, m.done, m.failed, p)
 		}
@@ -490,7 +490,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func FuzzPosition(f *testing.F) {
-	p := Position{Upto: ID{9, 2}, Left: []Left{{ID{3, 0}, 1}, {ID{3, 4}, 0}, {ID{9, 0}, 700}}}
+	p := Position{Upto: ID{9, 2}, Left: []Unacked{{ID{3, 0}, 1}, {ID{3, 4}, 0}, {ID{9, 0}, 700}}}
 	f.Add(p.Append(nil))
 	f.Add([]byte{positionVersion, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {

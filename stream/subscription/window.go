@@ -6,8 +6,8 @@ import "slices"
 // in which they were offered.
 type window struct {
 	items      []item        // in order; the first is not done
-	numbers    map[ID]uint64 // of the items
-	finished   int           // how many items are done
+	numbers    map[ID]uint64 // the number of each item, by ID
+	doneCount  int           // how many items are done
 	first      uint64        // number of items[0]
 	unexamined uint64        // number of the first message that Next has not examined
 	redeliver  []uint64      // messages before unexamined that can be delivered
@@ -26,7 +26,7 @@ func (w *window) find(id ID) (number uint64, ok bool) {
 // forget accounts for a done message that leaves the window.
 func (w *window) forget(id ID) {
 	delete(w.numbers, id)
-	w.finished--
+	w.doneCount--
 	if !id.Recalled() && w.doneUpTo.Less(id) {
 		w.doneUpTo = id
 	}
@@ -72,15 +72,15 @@ func (w *window) candidate() (number uint64, repeated, ok bool) {
 	return 0, false, false
 }
 
-// unqueue hands as many of a consumer's queued messages back to Next as the consumer has room for.
-func (w *window) unqueue(c *consumer) {
+// releaseQueued hands as many of a consumer's queued messages back to Next as the consumer has room for.
+func (w *window) releaseQueued(c *consumer) {
 	n := min(len(c.queue), max(0, c.limit-c.inFlight))
-	w.repeat(c.queue[:n]...)
+	w.requeue(c.queue[:n]...)
 	c.queue = c.queue[n:]
 }
 
-// repeat queues messages for Next to examine again, ahead of those that it has not examined yet.
-func (w *window) repeat(numbers ...uint64) {
+// requeue queues messages for Next to examine again, ahead of those that it has not examined yet.
+func (w *window) requeue(numbers ...uint64) {
 	for _, number := range numbers {
 		w.unsorted = w.unsorted || len(w.redeliver) > 0 && w.redeliver[len(w.redeliver)-1] >= number
 		w.redeliver = append(w.redeliver, number)
@@ -89,7 +89,7 @@ func (w *window) repeat(numbers ...uint64) {
 
 // detachIdleKey takes the queued messages of a key from its owner and hands them back to Next, unless the owner has a message of the
 // key in flight. It reports whether it did.
-func (w *window) detachIdleKey(o *owner, key uint64) bool {
+func (w *window) detachIdleKey(o *keyOwner, key uint64) bool {
 	var queued []uint64
 	for _, number := range o.consumer.queue {
 		if w.at(number).key == key {
@@ -103,6 +103,6 @@ func (w *window) detachIdleKey(o *owner, key uint64) bool {
 	for _, number := range queued {
 		w.at(number).consumer = nil
 	}
-	w.repeat(queued...)
+	w.requeue(queued...)
 	return true
 }

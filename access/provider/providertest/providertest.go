@@ -39,13 +39,13 @@ type Provider struct {
 	tokenClaims    map[string]any // overrides the default claims
 	userInfoClaims map[string]any // claims of the UserInfo endpoint
 	down           bool
-	pages          map[string]page // replace endpoints, by path
+	overrides      map[string]fixedReply // replace endpoints, by path
 	sign           func(jwt.MapClaims) (string, error)
 	codes          map[string]url.Values // the authorization request of each code
 }
 
-// page is a fixed reply.
-type page struct {
+// fixedReply is a fixed reply.
+type fixedReply struct {
 	status int
 	body   string
 }
@@ -57,10 +57,10 @@ func New(t testing.TB) *Provider {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &Provider{t: t, key: key, codes: map[string]url.Values{}, pages: map[string]page{}}
+	p := &Provider{t: t, key: key, codes: map[string]url.Values{}, overrides: map[string]fixedReply{}}
 	p.sign = p.signWithKey
 	mux := http.NewServeMux()
-	mux.HandleFunc("/.well-known/openid-configuration", p.describe)
+	mux.HandleFunc("/.well-known/openid-configuration", p.serveDiscovery)
 	mux.HandleFunc("/authorize", p.authorize)
 	mux.HandleFunc("/token", p.token)
 	mux.HandleFunc("/keys", p.keys)
@@ -72,7 +72,7 @@ func New(t testing.TB) *Provider {
 			http.Error(w, "down", http.StatusBadGateway)
 			return
 		}
-		if fixed, ok := p.pages[r.URL.Path]; ok {
+		if fixed, ok := p.overrides[r.URL.Path]; ok {
 			http.Error(w, fixed.body, fixed.status)
 			return
 		}
@@ -97,8 +97,8 @@ func (p *Provider) SetUserInfo(claims map[string]any) {
 	p.userInfoClaims = claims
 }
 
-// Fail takes the provider down or brings it back.
-func (p *Provider) Fail(down bool) {
+// SetDown takes the provider down or brings it back.
+func (p *Provider) SetDown(down bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.down = down
@@ -108,8 +108,8 @@ func (p *Provider) Fail(down bool) {
 func (p *Provider) Break(path string, status int, body string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.pages[path] = (page{status, body}); status == 0 {
-		delete(p.pages, path)
+	if p.overrides[path] = (fixedReply{status, body}); status == 0 {
+		delete(p.overrides, path)
 	}
 }
 
@@ -130,24 +130,24 @@ func (p *Provider) signWithKey(claims jwt.MapClaims) (string, error) {
 func (p *Provider) userInfo(w http.ResponseWriter, _ *http.Request) {
 	claims := map[string]any{"sub": cmp.Or[any](p.tokenClaims["sub"], "1")}
 	maps.Copy(claims, p.userInfoClaims)
-	p.answer(w, claims)
+	p.writeJSON(w, claims)
 }
 
-func (p *Provider) answer(w http.ResponseWriter, v any) {
+func (p *Provider) writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(w).Encode(v); err != nil {
 		p.t.Error(err)
 	}
 }
 
-func (p *Provider) describe(w http.ResponseWriter, _ *http.Request) {
-	p.answer(w, map[string]any{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
+func (p *Provider) serveDiscovery(w http.ResponseWriter, _ *http.Request) {
+	p.writeJSON(w, map[string]any{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
 		"jwks_uri": p.URL + "/keys", "userinfo_endpoint": p.URL + "/userinfo", "id_token_signing_alg_values_supported": []string{"RS256", "HS256", "none"}})
 }
 
 func (p *Provider) keys(w http.ResponseWriter, _ *http.Request) {
 	b64 := base64.RawURLEncoding.EncodeToString
-	p.answer(w, map[string]any{"keys": []map[string]string{{"kty": "RSA", "use": "sig", "alg": "RS256", "kid": "1",
+	p.writeJSON(w, map[string]any{"keys": []map[string]string{{"kty": "RSA", "use": "sig", "alg": "RS256", "kid": "1",
 		"n": b64(p.key.N.Bytes()), "e": b64(big.NewInt(int64(p.key.E)).Bytes())}}})
 }
 
@@ -173,7 +173,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		r.PostFormValue("redirect_uri") != authRequest.Get("redirect_uri") {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)
-		p.answer(w, map[string]any{"error": "invalid_grant"})
+		p.writeJSON(w, map[string]any{"error": "invalid_grant"})
 		return
 	}
 	now := time.UnixMilli(env.RealClock().WallMs())
@@ -185,5 +185,5 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		p.t.Error(err)
 	}
-	p.answer(w, map[string]any{"access_token": "opaque", "token_type": "Bearer", "expires_in": 60, "id_token": signed})
+	p.writeJSON(w, map[string]any{"access_token": "opaque", "token_type": "Bearer", "expires_in": 60, "id_token": signed})
 }

@@ -29,12 +29,12 @@ func Random(rng Source) *definition.Definition {
 	return &g.d
 }
 
-// AddIssuers adds random issuers. Storing one fetches its keys, so they are below the address of a provider that the test runs.
+// AddIssuers adds random issuers. Storing one fetches its keys, so their URLs start with that of a provider that the test runs.
 func AddIssuers(rng Source, d *definition.Definition, provider string) {
 	g := generator{rng: rng}
-	for _, name := range g.some("staff", "customers") {
+	for _, name := range g.subset("staff", "customers") {
 		put(&d.Issuers, name, definition.Issuer{Issuer: provider + "/" + name, JWKSURI: provider + "/keys", Audience: pick(&g, "shop", "app"),
-			Roles: append(g.some(slices.Sorted(maps.Keys(d.Roles))...), "read"), Attributes: pick(&g, nil, map[string]string{"mail": "email"})})
+			Roles: append(g.subset(slices.Sorted(maps.Keys(d.Roles))...), "read"), Attributes: pick(&g, nil, map[string]string{"mail": "email"})})
 	}
 }
 
@@ -60,7 +60,7 @@ func (g *generator) flip() bool { return g.rng.IntN(2) == 0 }
 // rarely is for varying the options that an apply cannot alter, so that most pairs of definitions are compatible.
 func (g *generator) rarely() bool { return g.rng.IntN(40) == 0 }
 
-func (g *generator) some(names ...string) []string {
+func (g *generator) subset(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(string) bool { return g.rng.IntN(3) == 0 })
 }
 
@@ -71,23 +71,23 @@ func put[T any](m *map[string]T, name string, v T) {
 	(*m)[name] = v
 }
 
-func (g *generator) json(choices ...string) value.Value {
+func (g *generator) pickJSON(choices ...string) value.Value {
 	v, err := value.Parse([]byte(pick(g, choices...)), value.DefaultLimits)
 	invariant.Check(err == nil, "a sample is not JSON: %v", err)
 	return v
 }
 
 func (g *generator) collections() {
-	g.documents = append(g.some("orders", "items"), "people")
+	g.documents = append(g.subset("orders", "items"), "people")
 	for _, name := range g.documents {
 		c := definition.Collection{Events: g.flip(), WaitForSync: g.flip(), Consistency: pick(g, "", "", "session"), Indexes: g.indexes(),
-			Schema: g.json(`null`, `{"required":["n"]}`, `{"rule":{"type":"object"},"level":"new"}`, `{"rule":{"type":"object"},"level":"strict"}`)}
-		c.Invariants = definition.Invariants{Unique: pick(g, nil, [][]string{{"email"}}, [][]string{{"z", "y"}, {"email"}}), Check: g.some("n >= 0", "n < 99")}
-		for _, parent := range g.some(g.some(g.documents...)...) {
-			put(&c.Invariants.Reference, parent+"Key", g.json(`"`+parent+`"`, `{"collection":"`+parent+`","onConflict":"parent"}`))
+			Schema: g.pickJSON(`null`, `{"required":["n"]}`, `{"rule":{"type":"object"},"level":"new"}`, `{"rule":{"type":"object"},"level":"strict"}`)}
+		c.Invariants = definition.Invariants{Unique: pick(g, nil, [][]string{{"email"}}, [][]string{{"z", "y"}, {"email"}}), Check: g.subset("n >= 0", "n < 99")}
+		for _, parent := range g.subset(g.subset(g.documents...)...) {
+			put(&c.Invariants.Reference, parent+"Key", g.pickJSON(`"`+parent+`"`, `{"collection":"`+parent+`","onConflict":"parent"}`))
 		}
 		if !g.rarely() {
-			put(&c.CRDT, "stock", g.json(`{"type":"counter","min":0}`, `{"type":"counter","min":0,"scale":0}`))
+			put(&c.CRDT, "stock", g.pickJSON(`{"type":"counter","min":0}`, `{"type":"counter","min":0,"scale":0}`))
 		}
 		if g.rarely() {
 			c.KeyOptions.Type = "uuid"
@@ -97,12 +97,12 @@ func (g *generator) collections() {
 	special := map[string]definition.Collection{
 		"links":    {Type: definition.Edge, Indexes: g.indexes()},
 		"cache":    {Type: definition.KeyValue, Expiration: !g.rarely(), AllowAsync: g.flip()},
-		"accounts": {Type: definition.Document, Strong: g.json(`true`, `false`, `{"home":"document"}`)},
-		"metrics":  {TimeSeries: g.json(`{"series":["host"],"time":"at","values":["v"]}`)},
+		"accounts": {Type: definition.Document, Strong: g.pickJSON(`true`, `false`, `{"home":"document"}`)},
+		"metrics":  {TimeSeries: g.pickJSON(`{"series":["host"],"time":"at","values":["v"]}`)},
 		"drafts": {Local: true, KeyOptions: definition.KeyOptions{Type: "autoincrement", Offset: 5}, Indexes: []definition.Index{
 			{Fields: []string{"title"}, Unique: g.flip()}, {Type: "ttl", Fields: []string{"at"}, ExpireAfter: pick[int64](g, 60, 3600)}}},
 	}
-	for _, name := range g.some(slices.Sorted(maps.Keys(special))...) {
+	for _, name := range g.subset(slices.Sorted(maps.Keys(special))...) {
 		g.d.Collections[name] = special[name]
 	}
 }
@@ -117,9 +117,9 @@ func (g *generator) indexes() []definition.Index {
 }
 
 func (g *generator) graphs() {
-	links := definition.EdgeDefinition{Collection: "links", From: []string{pick(g, g.documents...)}, To: append(g.some(g.documents...), "people")}
-	for _, name := range g.some("social", "trade") {
-		graph := definition.Graph{Orphans: g.some(g.documents...)}
+	links := definition.EdgeDefinition{Collection: "links", From: []string{pick(g, g.documents...)}, To: append(g.subset(g.documents...), "people")}
+	for _, name := range g.subset("social", "trade") {
+		graph := definition.Graph{Orphans: g.subset(g.documents...)}
 		if _, ok := g.d.Collections["links"]; ok {
 			graph.Edges = []definition.EdgeDefinition{links}
 		}
@@ -132,9 +132,9 @@ func (g *generator) streams() {
 	if g.d.Collections["people"].Events {
 		candidates = append(candidates, "people:events")
 	}
-	for _, name := range g.some(candidates...) {
+	for _, name := range g.subset(candidates...) {
 		s := definition.Stream{Retention: pick(g, "", "3d", "48h", "90m"), Compact: name == "mails" && g.flip()}
-		for _, scope := range g.some("local", "global") {
+		for _, scope := range g.subset("local", "global") {
 			put(&s.Subscriptions, scope+"Reader", definition.Subscription{Scope: scope, Type: "shared", Attempts: pick(g, 0, 3),
 				AckTimeout: pick[int64](g, 0, 5000), Private: g.flip(), After: pick(g, "", "earliest")})
 		}
@@ -143,17 +143,17 @@ func (g *generator) streams() {
 }
 
 func (g *generator) queries() {
-	for _, name := range g.some("top", "recent") {
+	for _, name := range g.subset("top", "recent") {
 		put(&g.d.Queries, name, definition.Query{Query: "FOR d IN " + pick(g, g.documents...) + " LIMIT @n RETURN d",
 			Parameters: pick(g, nil, map[string]value.Value{"n": value.Int(3)})})
 	}
-	for _, name := range g.some("totals") {
+	for _, name := range g.subset("totals") {
 		put(&g.d.Materialized, name, definition.Materialized{Query: "FOR d IN " + pick(g, g.documents...) + " COLLECT n = d.n WITH COUNT INTO a RETURN {n, a}", Indexes: g.indexes()})
 	}
 }
 
 func (g *generator) pipelines() {
-	for _, input := range g.some("clicks", "mails") {
+	for _, input := range g.subset("clicks", "mails") {
 		if _, ok := g.d.Streams[input]; ok {
 			put(&g.d.Pipelines, "copy-"+input, definition.Pipeline{Active: pick(g, nil, new(true), new(false)),
 				Program: fmt.Sprintf("CREATE STREAM %s (n INT);\nINSERT INTO %s SELECT n FROM %[1]s;\n", input, pick(g, "copies", "others"))})
@@ -162,27 +162,27 @@ func (g *generator) pipelines() {
 }
 
 func (g *generator) roles() {
-	for _, name := range g.some("guest", "clerk") {
+	for _, name := range g.subset("guest", "clerk") {
 		var r definition.Role
-		for _, collection := range g.some(g.documents...) {
-			if put(&r.Collections, collection, g.json(`["read"]`, `["write","read"]`)); g.flip() {
+		for _, collection := range g.subset(g.documents...) {
+			if put(&r.Collections, collection, g.pickJSON(`["read"]`, `["write","read"]`)); g.flip() {
 				put(&r.Rows, collection, value.String("d.owner == @user"))
-				put(&r.Fields, collection, g.json(`{"hide":["email"]}`))
+				put(&r.Fields, collection, g.pickJSON(`{"hide":["email"]}`))
 			}
 		}
-		for _, worker := range g.some(slices.Sorted(maps.Keys(g.d.Queries))...) {
-			put(&r.Workers, worker, g.json(`["run"]`))
+		for _, worker := range g.subset(slices.Sorted(maps.Keys(g.d.Queries))...) {
+			put(&r.Workers, worker, g.pickJSON(`["run"]`))
 		}
 		put(&g.d.Roles, name, r)
 	}
 }
 
 func (g *generator) functions() {
-	g.d.Secrets = g.some("signing", "payments")
+	g.d.Secrets = g.subset("signing", "payments")
 	triggers := append(slices.Sorted(maps.Keys(g.d.Streams)), "", "")
-	for _, name := range g.some("greet", "notify") {
+	for _, name := range g.subset("greet", "notify") {
 		f := definition.Function{Code: fmt.Sprintf("export default () => %d\n", g.rng.IntN(2)), Language: pick(g, "", "js", "ts"), Strict: g.flip(), Action: g.flip(),
-			Roles: pick(g, nil, []string{}, slices.Sorted(maps.Keys(g.d.Roles))), Secrets: g.some(g.d.Secrets...), Stream: pick(g, triggers...)}
+			Roles: pick(g, nil, []string{}, slices.Sorted(maps.Keys(g.d.Roles))), Secrets: g.subset(g.d.Secrets...), Stream: pick(g, triggers...)}
 		switch {
 		case f.Stream != "":
 			f.Attempts = pick(g, 0, 2, 5)
@@ -196,14 +196,14 @@ func (g *generator) functions() {
 }
 
 func (g *generator) data() {
-	for _, key := range g.some("ada", "bob") {
-		put(&g.d.Seed, "people", append(g.d.Seed["people"], g.json(fmt.Sprintf(`{"_key":%q,"email":%[1]q,"n":1}`, key))))
+	for _, key := range g.subset("ada", "bob") {
+		put(&g.d.Seed, "people", append(g.d.Seed["people"], g.pickJSON(fmt.Sprintf(`{"_key":%q,"email":%[1]q,"n":1}`, key))))
 	}
 	for i := range g.rng.IntN(3) {
 		g.d.Migrations = append(g.d.Migrations, definition.Migration{Name: fmt.Sprintf("%03d-count", i+1), Language: "c8ql",
 			Code: "FOR d IN people UPDATE d WITH {n: d.n + 1} IN people"})
 	}
-	for _, path := range g.some("index.html", "img/logo.png") {
+	for _, path := range g.subset("index.html", "img/logo.png") {
 		put(&g.d.Files, path, []byte(pick(g, "", "hello", "\x00\xff")))
 	}
 	g.d.SubjectLimits.Streams = pick(g, 0, 4, 8)

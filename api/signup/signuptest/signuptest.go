@@ -38,19 +38,19 @@ func serve(conn net.Conn, out chan<- string) {
 	in := bufio.NewScanner(conn)
 	reply := func(text string) { fmt.Fprintf(conn, "%s\r\n", text) }
 	reply("220 post")
-	mail, data := "", false
+	mail, inData := "", false
 	for in.Scan() {
 		line := in.Text()
 		switch {
-		case data && line == ".":
-			data = false
+		case inData && line == ".":
+			inData = false
 			out <- mail
 			mail = ""
 			reply("250 taken")
-		case data:
+		case inData:
 			mail += line + "\n"
 		case strings.HasPrefix(line, "DATA"):
-			data = true
+			inData = true
 			reply("354 go on")
 		case strings.HasPrefix(line, "QUIT"):
 			reply("221 bye")

@@ -28,7 +28,7 @@ const (
 	brokerTimeout = time.Minute // for setting up a client, and for the last deliveries
 )
 
-// connection is a client of MQTT 3.1.1. It collects what it sends until it has to wait for the broker, as event loops do.
+// connection is an MQTT 3.1.1 client. It buffers outgoing packets until it has to wait for the broker, as event loops do.
 type connection struct {
 	id   string
 	conn net.Conn

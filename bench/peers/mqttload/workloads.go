@@ -11,12 +11,12 @@ import (
 
 // connectAll connects l.clients clients, several at a time.
 func (l *load) connectAll(prefix string, persistent bool, filter string) ([]*connection, error) {
-	const atOnce = 32
+	const concurrency = 32
 	all := make([]*connection, l.clients)
 	var work sync.WaitGroup
-	for first := range atOnce {
+	for first := range concurrency {
 		work.Go(func() {
-			for i := first; i < len(all) && l.ctx.Err() == nil; i += atOnce {
+			for i := first; i < len(all) && l.ctx.Err() == nil; i += concurrency {
 				var err error
 				if all[i], err = l.connect(fmt.Sprint(prefix, i), persistent, filter); err != nil {
 					l.fail(err)
@@ -54,9 +54,9 @@ func (l *load) fleet() (map[string]float64, error) {
 // publish has each client keep l.window messages in flight. A persistent session that is offline subscribes to them, because a broker may drop a
 // message that has no subscriber.
 func (l *load) publish() (map[string]float64, error) {
-	absent, err := l.connect("absent", true, "readings/#")
+	offline, err := l.connect("absent", true, "readings/#")
 	if err == nil {
-		err = absent.disconnect()
+		err = offline.disconnect()
 	}
 	if err != nil {
 		return nil, err

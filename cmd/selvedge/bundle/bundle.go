@@ -62,7 +62,7 @@ func Function(root, file string) (Result, error) {
 	bundled, err := b.run(&api.BuildOptions{Target: api.ES2023, Conditions: []string{"selvedge", "worker", "module"}, Sourcemap: api.SourceMapExternal,
 		SourcesContent: api.SourcesContentExclude, LegalComments: api.LegalCommentsEndOfFile})
 	// The location reports the syntax errors of a single file. Code that is bundled already may call require in branches that never run.
-	if !hasJSX && !b.hasImports.Load() && b.loaded.Load() < 2 {
+	if !hasJSX && !b.hasImports.Load() && b.filesLoaded.Load() < 2 {
 		return r, nil
 	}
 	if err == nil {
@@ -71,7 +71,8 @@ func Function(root, file string) (Result, error) {
 	return bundled, err
 }
 
-// Browser returns a module for browsers. It has the embedded JavaScript client, unless node_modules has one.
+// Browser bundles a module for browsers. An import of Selvedge's JavaScript client resolves to the embedded copy, unless it is
+// installed in node_modules.
 func Browser(root, file string) (Result, error) {
 	b, err := newBuild(root, file)
 	if err != nil {
@@ -83,8 +84,8 @@ func Browser(root, file string) (Result, error) {
 	return b.run(&api.BuildOptions{Target: api.ES2022, Plugins: []api.Plugin{clientPlugin(filepath.Dir(b.entry))}})
 }
 
-// withEntryDigest notes the digest of the entry file in a source map. A location recognizes a finished migration by it, even
-// after an imported package has changed.
+// withEntryDigest adds the digest of the entry file to a source map. The server uses it to recognize a migration that has
+// already run, even after an imported package has changed.
 func withEntryDigest(sourceMap, entry string) (string, error) {
 	var members map[string]any
 	if err := json.Unmarshal([]byte(sourceMap), &members); err != nil {
@@ -100,7 +101,7 @@ func withEntryDigest(sourceMap, entry string) (string, error) {
 type build struct {
 	root, entry string
 	hasImports  atomic.Bool  // some file has an import statement
-	loaded      atomic.Int64 // files
+	filesLoaded atomic.Int64 // including the entry file
 	mu          sync.Mutex
 	inputs      map[string]bool
 }
@@ -125,7 +126,7 @@ func (b *build) run(o *api.BuildOptions) (Result, error) {
 	built := api.Build(*o)
 	r := Result{Inputs: slices.Sorted(maps.Keys(b.inputs))}
 	if len(built.Errors) > 0 {
-		return r, describe(built.Errors)
+		return r, buildError(built.Errors)
 	}
 	for _, out := range built.OutputFiles {
 		switch filepath.Base(out.Path) {
@@ -140,7 +141,7 @@ func (b *build) run(o *api.BuildOptions) (Result, error) {
 	return r, nil
 }
 
-// trackInputs records imports and files, and decodes the user's own files as other commands do.
+// trackInputs is the esbuild plugin that records imports and loaded files. It also converts files outside node_modules to UTF-8.
 func (b *build) trackInputs(p api.PluginBuild) {
 	isFunction := p.InitialOptions.Sourcemap != api.SourceMapNone
 	p.OnResolve(api.OnResolveOptions{Filter: "."}, func(a api.OnResolveArgs) (r api.OnResolveResult, _ error) {
@@ -153,7 +154,7 @@ func (b *build) trackInputs(p api.PluginBuild) {
 		return r, nil
 	})
 	p.OnLoad(api.OnLoadOptions{Filter: ".", Namespace: "file"}, func(a api.OnLoadArgs) (r api.OnLoadResult, _ error) {
-		b.loaded.Add(1)
+		b.filesLoaded.Add(1)
 		b.mu.Lock()
 		b.inputs[a.Path] = true
 		b.mu.Unlock()

@@ -13,11 +13,11 @@ import (
 // maxErrors is how many errors of a build are shown.
 const maxErrors = 5
 
-// describe returns the errors of esbuild, one to a line.
-func describe(messages []api.Message) error {
+// buildError joins the messages of esbuild into one error, with a line for each.
+func buildError(messages []api.Message) error {
 	var lines []string
 	for _, m := range messages[:min(len(messages), maxErrors)] {
-		text := explain(&m)
+		text := messageText(&m)
 		if at := m.Location; at != nil {
 			text = fmt.Sprintf("%s:%d:%d: %s", at.File, at.Line, len([]rune(at.LineText[:min(at.Column, len(at.LineText))]))+1, text)
 		}
@@ -29,21 +29,21 @@ func describe(messages []api.Message) error {
 	return errors.New(strings.Join(lines, "\n"))
 }
 
-// explain rewrites the error of an unresolved import, because esbuild advises options that users cannot set.
-func explain(m *api.Message) string {
+// messageText returns the text of m. It rewrites that of an unresolved import, because esbuild suggests options that users cannot set.
+func messageText(m *api.Message) string {
 	path, err := strconv.Unquote(strings.TrimPrefix(m.Text, "Could not resolve "))
 	if err != nil {
 		return m.Text
 	}
-	noted := func(text string) bool {
+	hasNote := func(text string) bool {
 		return slices.ContainsFunc(m.Notes, func(n api.Note) bool { return strings.Contains(n.Text, text) })
 	}
 	switch {
-	case strings.HasPrefix(path, "node:") || noted("built into node"):
+	case strings.HasPrefix(path, "node:") || hasNote("built into node"):
 		return fmt.Sprintf("%q is built into Node.js, and this code does not run there: use the web's globals, such as crypto, URL and TextEncoder, or a package that runs in browsers", path)
 	case strings.HasPrefix(path, ".") || strings.HasPrefix(path, "/"):
 		return fmt.Sprintf("there is no file %q", path)
-	case noted("exported by package"):
+	case hasNote("exported by package"):
 		return fmt.Sprintf("the package %s does not export %q for browsers or workers", packageOf(path), path)
 	}
 	return fmt.Sprintf("cannot find %q in node_modules: run npm install %s, or begin the path of a file with ./", path, packageOf(path))

@@ -15,8 +15,8 @@ import (
 // A function that calls its own location has the host in `hosts` and the URL in a secret. An apply through another
 // address changes the host, so it must change the secret too.
 
-// moveTimeout bounds the update of such secrets, which also runs after a cancelled apply.
-const moveTimeout = 30 * time.Second
+// secretResetTimeout bounds the update of such secrets, which also runs after a cancelled apply.
+const secretResetTimeout = 30 * time.Second
 
 func (t Target) host() string {
 	_, address, _ := strings.Cut(t.Client.URL(), "://")
@@ -24,7 +24,7 @@ func (t Target) host() string {
 	return strings.ToLower(host)
 }
 
-// staleSecrets returns the secrets with the address of an earlier apply, each with a function that uses it.
+// staleSecrets finds the secrets that still hold the address of an earlier apply. It maps each to a function that uses it.
 func (t Target) staleSecrets(ctx context.Context, p *project.Project) (map[string]string, error) {
 	secrets := p.AddressSecrets()
 	if len(secrets) == 0 || t.Getenv(project.HostVariable) != "" {
@@ -40,7 +40,7 @@ func (t Target) staleSecrets(ctx context.Context, p *project.Project) (map[strin
 		for _, secret := range secrets[f.Name] {
 			switch {
 			case !slices.Contains(f.Secrets, secret) || len(f.Hosts) == 0 || slices.Contains(f.Hosts, t.host()):
-			case p.StaysAtLocation(secret):
+			case p.IsOnlyForOwnHost(secret):
 				stale[secret] = f.Name
 			default: // the user may have set it to one of the other hosts
 				problems = append(problems, p.Locate([]string{"functions", f.Name, "hosts"}, fmt.Sprintf(
@@ -53,20 +53,20 @@ func (t Target) staleSecrets(ctx context.Context, p *project.Project) (map[strin
 }
 
 func (d *Deployment) secretChanges() (changes []client.ApplicationChange) {
-	for _, secret := range slices.Sorted(maps.Keys(d.stale)) {
+	for _, secret := range slices.Sorted(maps.Keys(d.staleSecrets)) {
 		changes = append(changes, client.ApplicationChange{Action: "update", Kind: "secret", Name: secret, Details: []string{"to its default, with the host " + d.target.host()},
 			Destructive: "its present value, which may have been set by hand, is lost"})
 	}
 	return changes
 }
 
-// moveSecrets resets the stale secrets of the functions that have the new host. It also runs after a failed apply,
-// since the next apply would not see that these functions have moved.
-func (d *Deployment) moveSecrets(ctx context.Context) (done []client.ApplicationChange, err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout)
+// resetStaleSecrets sets the stale secrets to their defaults if their functions are deployed with the new host. It also runs
+// after a failed apply, since the next apply could no longer detect that their host has changed.
+func (d *Deployment) resetStaleSecrets(ctx context.Context) (done []client.ApplicationChange, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), secretResetTimeout)
 	defer cancel()
 	for _, change := range d.secretChanges() {
-		f, err := d.target.Client.Deployment(ctx, d.stale[change.Name])
+		f, err := d.target.Client.Deployment(ctx, d.staleSecrets[change.Name])
 		if err == nil {
 			if !slices.Contains(f.Hosts, d.target.host()) {
 				continue
@@ -74,7 +74,7 @@ func (d *Deployment) moveSecrets(ctx context.Context) (done []client.Application
 			err = d.target.Client.SetSecret(ctx, change.Name, d.request.Secrets[change.Name])
 		}
 		if err != nil {
-			return done, fmt.Errorf("the secrets %s may have the old address; selvedge fn secret set changes them: %w", strings.Join(slices.Sorted(maps.Keys(d.stale)), ", "), err)
+			return done, fmt.Errorf("the secrets %s may have the old address; selvedge fn secret set changes them: %w", strings.Join(slices.Sorted(maps.Keys(d.staleSecrets)), ", "), err)
 		}
 		done = append(done, change)
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
-// applyRetryTimeout is how long an apply waits for another, or for a joining location. It outlasts the lease of an apply that was killed.
+// applyRetryTimeout is how long an apply waits for the lock of another apply, or for a joining location. It outlasts the lease
+// of an apply that was killed.
 const applyRetryTimeout = time.Minute
 
 // progressDelay is how long an apply runs before it reports its progress.
@@ -36,12 +37,12 @@ type Target struct {
 
 // Deployment is a project whose variables are resolved for a target.
 type Deployment struct {
-	target    Target
-	project   *project.Project
-	tenant    string
-	request   client.ApplyRequest
-	newFabric bool
-	stale     map[string]string // see staleSecrets
+	target       Target
+	project      *project.Project
+	tenant       string
+	request      client.ApplyRequest
+	newFabric    bool              // the fabric was missing when Prepare began
+	staleSecrets map[string]string // the result of Target.staleSecrets
 }
 
 // Prepare resolves the variables of a project. With create it creates the fabric if that is missing.
@@ -54,7 +55,7 @@ func (t Target) Prepare(ctx context.Context, p *project.Project, create bool) (*
 	missing := IsFabricMissing(err)
 	if missing {
 		if _, unresolved := t.resolve(p, ""); unresolved != nil {
-			return nil, unresolved // before it leaves an empty fabric behind
+			return nil, unresolved // fail now, so that no empty fabric is left behind
 		}
 		if !create {
 			return nil, err
@@ -72,7 +73,7 @@ func (t Target) Prepare(ctx context.Context, p *project.Project, create bool) (*
 		return nil, err
 	}
 	d.newFabric = missing
-	d.stale, err = t.staleSecrets(ctx, p)
+	d.staleSecrets, err = t.staleSecrets(ctx, p)
 	return d, err
 }
 
@@ -117,8 +118,8 @@ func (d *Deployment) Diff(ctx context.Context) (client.ApplicationDiff, error) {
 	return diff, problems.Err()
 }
 
-// Permit returns ErrDestructive unless the target allows all of the changes.
-func (t Target) Permit(changes []client.ApplicationChange) error {
+// CheckDestructive returns ErrDestructive unless the target allows all of the changes.
+func (t Target) CheckDestructive(changes []client.ApplicationChange) error {
 	if !t.AllowDestructive && slices.ContainsFunc(changes, func(c client.ApplicationChange) bool { return c.Destructive != "" }) {
 		return ErrDestructive
 	}
@@ -127,11 +128,11 @@ func (t Target) Permit(changes []client.ApplicationChange) error {
 
 // Apply makes the changes, and reports the progress of a long apply.
 func (d *Deployment) Apply(ctx context.Context) (client.ApplyResult, error) {
-	if err := d.target.Permit(d.secretChanges()); err != nil { // the location does not know of these
+	if err := d.target.CheckDestructive(d.secretChanges()); err != nil { // the server does not see these changes, so it cannot refuse them
 		return client.ApplyResult{}, err
 	}
 	result, err := d.applyDefinition(ctx)
-	moved, moveErr := d.moveSecrets(ctx)
+	moved, moveErr := d.resetStaleSecrets(ctx)
 	result.Changes = append(result.Changes, moved...)
 	return result, errors.Join(err, moveErr)
 }
@@ -159,7 +160,7 @@ func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, e
 			deadline = time.Now().Add(applyRetryTimeout)
 			d.target.announceWait(err)
 		}
-		if time.Now().After(deadline) || !pause(ctx, time.Second) {
+		if time.Now().After(deadline) || !sleep(ctx, time.Second) {
 			return result, cmp.Or(ctx.Err(), err)
 		}
 	}
@@ -186,8 +187,8 @@ func isPeerVersionUnknown(err error) bool {
 	return hasCode(err, "upgrade-needed") && strings.Contains(err.Error(), "version is unknown")
 }
 
-// pause waits, and returns false if the context ends first.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits, and returns false if the context ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false

@@ -14,13 +14,13 @@ func IsFabricMissing(err error) bool { return client.NumOf(err) == client.NumFab
 // IsUnsupported reports whether a request failed because the location's version does not support applications.
 func IsUnsupported(err error) bool { return hasCode(err, "route-not-found") }
 
-func (t Target) system() Target {
+func (t Target) inSystemFabric() Target {
 	t.Client = t.Client.InFabric(client.SystemFabric)
 	return t
 }
 
 func (t Target) createFabric(ctx context.Context) error {
-	if _, err := (client.Application{Client: t.system().Client}).Status(ctx); IsUnsupported(err) {
+	if _, err := (client.Application{Client: t.inSystemFabric().Client}).Status(ctx); IsUnsupported(err) {
 		return err
 	}
 	switch err := t.Client.CreateFabric(ctx, t.Client.FabricName()); {
@@ -32,11 +32,11 @@ func (t Target) createFabric(ctx context.Context) error {
 	return nil
 }
 
-// PreviewCreation returns the changes of applying a project to a missing fabric. The location needs an empty fabric
-// to check a project, so the system fabric stands in while it is empty.
+// PreviewCreation returns the changes of applying a project to a missing fabric. The server can compute them only against an
+// empty fabric, so the system fabric is used if it is empty. Otherwise only the creation is listed.
 func (t Target) PreviewCreation(ctx context.Context, p *project.Project) ([]client.ApplicationChange, error) {
 	changes := []client.ApplicationChange{{Action: "create", Kind: "fabric", Name: t.Client.FabricName()}}
-	system := t.system()
+	system := t.inSystemFabric()
 	status, err := client.Application{Client: system.Client}.Status(ctx)
 	if IsUnsupported(err) {
 		return nil, err

@@ -37,15 +37,15 @@ type Watcher struct {
 	// Ready is printed once: when all locations have the first version, or applying it has failed.
 	Ready string
 
-	out          io.Writer // Target.Messages, for concurrent use
-	ready        sync.Once
-	inputs       []string // of the last project that loaded
-	applied      string   // the fabric of the last apply; empty after a failure
-	retrying     string   // the error for which the apply is being repeated
-	shownRegions string   // the warnings of fitRegions, as last printed
-	shownSites   string   // the addresses of the static files, as last printed
-	logs         logFollowers
-	stopRollout  func() // cancels the running announce, and waits for it
+	out           io.Writer // Target.Messages, for concurrent use
+	readyOnce     sync.Once
+	inputs        []string // the input files of the last successful load
+	appliedFabric string   // the fabric of the last apply; empty after a failure
+	retryError    string   // the error for which the apply is being repeated
+	shownRegions  string   // the warnings of fitRegions, as last printed
+	shownSites    string   // the addresses of the static files, as last printed
+	logs          logFollowers
+	stopRollout   func() // cancels the running awaitRollout, and waits for it
 }
 
 // lockedWriter serialises the writes of several goroutines.
@@ -70,15 +70,15 @@ func (w *Watcher) Run(ctx context.Context) {
 		snapshot := project.Scan(w.Dir, w.inputs)
 		err := w.apply(ctx)
 		if err != nil && ctx.Err() == nil {
-			if err.Error() != w.retrying {
+			if err.Error() != w.retryError {
 				fmt.Fprintf(w.out, "%s not applied: %v\n", timeOfDay(), err)
 			}
-			w.applied = ""
-			w.sayReady()
+			w.appliedFabric = ""
+			w.printReady()
 		}
-		if w.retrying = ""; isTransient(err) {
-			w.retrying = err.Error()
-			pause(ctx, retryInterval)
+		if w.retryError = ""; isTransient(err) {
+			w.retryError = err.Error()
+			sleep(ctx, retryInterval)
 		} else {
 			w.awaitChange(ctx, snapshot)
 		}
@@ -89,7 +89,7 @@ func (w *Watcher) Run(ctx context.Context) {
 
 func timeOfDay() string { return time.Now().Format(time.TimeOnly) }
 
-func (w *Watcher) sayReady() { w.ready.Do(func() { fmt.Fprint(w.out, w.Ready) }) }
+func (w *Watcher) printReady() { w.readyOnce.Do(func() { fmt.Fprint(w.out, w.Ready) }) }
 
 func isTransient(err error) bool {
 	_, unreachable := errors.AsType[*client.UnreachableError](err)
@@ -99,7 +99,7 @@ func isTransient(err error) bool {
 
 // awaitChange returns when the folder differs from a snapshot and has stopped changing.
 func (w *Watcher) awaitChange(ctx context.Context, last project.Snapshot) {
-	for wait, changed := pollInterval, false; pause(ctx, wait); {
+	for wait, changed := pollInterval, false; sleep(ctx, wait); {
 		began := time.Now()
 		switch now := project.Scan(w.Dir, w.inputs); {
 		case !maps.Equal(now, last):
@@ -141,13 +141,13 @@ func (w *Watcher) apply(ctx context.Context) error {
 	}
 	result, err := deployment.Apply(ctx)
 	if err != nil {
-		return explain(ctx, deployment, err)
+		return diagnoseFailure(ctx, deployment, err)
 	}
-	if len(result.Changes) == 0 && w.applied == fabric {
+	if len(result.Changes) == 0 && w.appliedFabric == fabric {
 		return nil
 	}
 	w.stopRollout()
-	w.applied = fabric
+	w.appliedFabric = fabric
 	fmt.Fprintf(w.out, "%s%s applied version %s to %s: %s in %s\n", FormatChanges(result.Changes), timeOfDay(), result.Version, fabric,
 		CountChanges(len(result.Changes)), time.Since(began).Round(time.Millisecond))
 	functions, err := target.Client.Deployments(ctx)
@@ -157,13 +157,13 @@ func (w *Watcher) apply(ctx context.Context) error {
 	w.logs.follow(ctx, target.Client, functions)
 	rollout, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { w.announce(rollout, deployment, result) })
+	running.Go(func() { w.awaitRollout(rollout, deployment, result) })
 	w.stopRollout = func() { cancel(); running.Wait() }
 	return nil
 }
 
-// explain finds the files and lines, or the destructive changes, behind a refusal. Only a failed apply pays for this request.
-func explain(ctx context.Context, d *Deployment, refusal error) error {
+// diagnoseFailure requests a diff after a failed apply, to report the offending files and lines, or the destructive changes.
+func diagnoseFailure(ctx context.Context, d *Deployment, refusal error) error {
 	if isTransient(refusal) {
 		return refusal
 	}
@@ -171,14 +171,14 @@ func explain(ctx context.Context, d *Deployment, refusal error) error {
 	if problems, ok := errors.AsType[project.Problems](err); ok {
 		return problems
 	}
-	if err := d.target.Permit(diff.Changes); err != nil {
+	if err := d.target.CheckDestructive(diff.Changes); err != nil {
 		return fmt.Errorf("%w, a flag of both selvedge apply and selvedge dev\n%s", err, strings.TrimSpace(FormatChanges(diff.Changes)))
 	}
 	return refusal
 }
 
-// announce waits until all locations have a version, and prints the addresses of the site if they are new.
-func (w *Watcher) announce(ctx context.Context, d *Deployment, result client.ApplyResult) {
+// awaitRollout waits until all locations have a version, and prints the addresses of the site if they are new.
+func (w *Watcher) awaitRollout(ctx context.Context, d *Deployment, result client.ApplyResult) {
 	var sites strings.Builder
 	for _, location := range w.Locations {
 		if !w.awaitLocation(ctx, d.target.Client, location) {
@@ -193,17 +193,17 @@ func (w *Watcher) announce(ctx context.Context, d *Deployment, result client.App
 		w.shownSites = sites.String()
 		fmt.Fprint(w.out, w.shownSites)
 	}
-	w.sayReady()
+	w.printReady()
 }
 
 // awaitLocation reads at a location in the session of the apply, which succeeds once the apply's writes have replicated there.
 func (w *Watcher) awaitLocation(ctx context.Context, c *client.Client, location Location) bool {
 	for began, wait := time.Now(), pollInterval; ; {
-		there, err := c.At(location.URL)
+		locationClient, err := c.At(location.URL)
 		if err == nil {
-			_, err = there.Deployments(ctx)
+			_, err = locationClient.Deployments(ctx)
 		}
-		if err == nil || !pause(ctx, wait) {
+		if err == nil || !sleep(ctx, wait) {
 			return err == nil
 		}
 		if wait != retryInterval && time.Since(began) > rolloutWarnAfter {

@@ -9,19 +9,19 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 )
 
-// Bytes shows the progress of work on files whose total size becomes known after the start. It is for one goroutine.
+// Bytes shows the progress of work on files whose total size becomes known after the start. It is not safe for concurrent use.
 type Bytes struct {
-	out         io.Writer
-	verb        string
-	start, last time.Time
-	screen      *mpb.Progress
-	bar         *mpb.Bar
+	out                io.Writer
+	verb               string
+	start, lastPrinted time.Time
+	screen             *mpb.Progress
+	bar                *mpb.Bar
 }
 
 // OfBytes starts a progress display: a bar on a terminal, otherwise periodic lines that begin with verb, such as "verified".
 func OfBytes(out io.Writer, verb string) *Bytes {
 	now := time.Now()
-	return &Bytes{out: out, verb: verb, start: now, last: now}
+	return &Bytes{out: out, verb: verb, start: now, lastPrinted: now}
 }
 
 // Set shows how much is done.
@@ -36,8 +36,8 @@ func (b *Bytes) Set(done, total int64) {
 	}
 	if b.bar != nil {
 		b.bar.SetCurrent(done)
-	} else if time.Since(b.last) >= ReportEvery {
-		b.last = time.Now()
+	} else if time.Since(b.lastPrinted) >= ReportEvery {
+		b.lastPrinted = time.Now()
 		took, fraction := time.Since(b.start), float64(done)/float64(total)
 		remaining := time.Duration(float64(took) * (1 - fraction) / fraction).Round(time.Second)
 		fmt.Fprintf(b.out, "%s %.0f %%, %.0f MiB/s, %s left\n", b.verb, fraction*100, float64(done>>20)/took.Seconds(), remaining)

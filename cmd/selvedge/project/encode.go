@@ -11,7 +11,7 @@ import (
 
 const schemaComment = "# yaml-language-server: $schema=" + SchemaFile + "\n"
 
-// simpleText matches texts for which the encoder may choose the style. Its block style does not preserve all others.
+// simpleText matches the strings whose style the YAML encoder may choose. Others are double-quoted, because its block style can alter them.
 var simpleText = regexp.MustCompile(`^[\w/][ -~]*$`)
 
 // encodeManifest writes the sections that are not empty, with the fabric first.

@@ -23,19 +23,19 @@ var (
 
 // exporter moves the parts of a definition into files. What remains is the manifest.
 type exporter struct {
-	manifest object
-	files    Files
-	spelling map[string]string // of each file and folder, by its path in lower case
+	manifest   object
+	files      Files
+	exactPaths map[string]string // the path of each file and folder, keyed by its lower-case form
 }
 
-// Export returns the files of a project with the given definition. Objects whose names are not portable
-// file names get other files, which the manifest names.
+// Export converts a definition to the files of a project. An object whose name is not a portable file name is stored under a
+// generated name, to which the manifest refers.
 func Export(definition []byte, fabric string) (Files, error) {
 	decoded, err := decodeObject(definition)
 	if err != nil {
 		return nil, fmt.Errorf("definition: %w", err)
 	}
-	e := &exporter{manifest: rewriteExpandable(decoded, escapeReferences), files: Files{}, spelling: map[string]string{}}
+	e := &exporter{manifest: rewriteExpandable(decoded, escapeReferences), files: Files{}, exactPaths: map[string]string{}}
 	if fabric != "" {
 		e.manifest["fabric"] = fabric
 	}
@@ -63,12 +63,12 @@ func (e *exporter) add(file string, content []byte) bool {
 	}
 	for prefix := file; prefix != "."; prefix = path.Dir(prefix) {
 		_, isFile := e.files[prefix]
-		if spelling, taken := e.spelling[strings.ToLower(prefix)]; taken && (prefix == file || isFile || spelling != prefix) {
+		if spelling, taken := e.exactPaths[strings.ToLower(prefix)]; taken && (prefix == file || isFile || spelling != prefix) {
 			return false
 		}
 	}
 	for prefix := file; prefix != "."; prefix = path.Dir(prefix) {
-		e.spelling[strings.ToLower(prefix)] = prefix
+		e.exactPaths[strings.ToLower(prefix)] = prefix
 	}
 	e.files[file] = content
 	return true
@@ -86,7 +86,7 @@ func (e *exporter) addRenamed(folder, name, extension string, content []byte) st
 
 // exportSource moves the source text of an object into a file. A source that no file can represent stays in the manifest.
 func (e *exporter) exportSource(kind sourceKind, name string, options object) {
-	source, ok := options[kind.member].(string)
+	source, ok := options[kind.sourceField].(string)
 	content, extension := []byte(source), kind.extensions[0]
 	if language := asString(options["language"]); language != "" {
 		extension = "." + language
@@ -99,14 +99,14 @@ func (e *exporter) exportSource(kind sourceKind, name string, options object) {
 	if !ok || !slices.Contains(kind.extensions, extension) {
 		return
 	}
-	delete(options, kind.member)
+	delete(options, kind.sourceField)
 	delete(options, "language")
 	file := kind.section + "/" + name + extension
 	if strings.Contains(name, "/") || isCompanion(file) || !e.add(file, content) {
 		file = e.addRenamed(kind.section, name, extension, content)
 		options["file"] = file
 	}
-	if sourceMap := asString(take(options, "sourceMap")); sourceMap != "" {
+	if sourceMap := asString(popMember(options, "sourceMap")); sourceMap != "" {
 		e.files[file+".map"], options["verbatim"] = []byte(sourceMap), true
 	} else if extension != ".wasm" && !loadsUnchanged(source, extension) {
 		options["verbatim"] = true
@@ -125,7 +125,7 @@ func loadsUnchanged(source, extension string) bool {
 func (e *exporter) exportSite() error {
 	files := asObject(e.manifest["files"])
 	for _, sitePath := range sortedKeys(files) {
-		content, err := base64.StdEncoding.DecodeString(asString(take(files, sitePath)))
+		content, err := base64.StdEncoding.DecodeString(asString(popMember(files, sitePath)))
 		if err != nil {
 			return fmt.Errorf("static file %q: %w", sitePath, err)
 		}

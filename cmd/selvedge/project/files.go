@@ -15,7 +15,7 @@ import (
 // Files maps paths in a project folder, with slashes, to contents.
 type Files map[string][]byte
 
-// ErrConflict means that a folder has files with other contents than those to be written.
+// ErrConflict means that a write would overwrite files that have different contents.
 var ErrConflict = errors.New("these files exist with other contents")
 
 // Names lists the paths in order.
@@ -79,8 +79,8 @@ func replaceFile(root *os.Root, file string, content []byte) error {
 	return err
 }
 
-// Supersedes lists the sources in dir that f would duplicate under another extension, or drop from the manifest's scripts.
-func (f Files) Supersedes(dir string) (sources []string) {
+// SupersededSources lists the sources in dir that f would duplicate under another extension, or drop from the manifest's scripts.
+func (f Files) SupersededSources(dir string) (sources []string) {
 	scripts := asObject(peekManifest(dir)["scripts"])
 	for _, sitePath := range sortedKeys(scripts) {
 		sources = append(sources, asString(scripts[sitePath]))

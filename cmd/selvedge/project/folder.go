@@ -26,7 +26,7 @@ func isIgnored(name string) bool {
 		slices.Contains([]string{".bak", ".orig", ".rej", ".swp", ".tmp"}, path.Ext(name))
 }
 
-// isCompanion reports whether a file beside source files documents or tests them.
+// isCompanion reports whether a file only accompanies source files: documentation, a source map, type declarations or a test.
 func isCompanion(name string) bool {
 	stem, extension := splitName(name)
 	return extension == ".md" || extension == ".map" || slices.Contains([]string{".d", ".test", ".spec"}, path.Ext(stem))
@@ -49,8 +49,9 @@ func causeOf(err error) error {
 	return err
 }
 
-// admit checks that a file may be read and records it as an input. Problems are reported at the reference to the file.
-func (l *loader) admit(file string, reference Position) bool {
+// addInput checks that a file is a regular one inside the project and fits the size limit, and records it as an input. Problems
+// are reported at reference, where the file is mentioned.
+func (l *loader) addInput(file string, reference Position) bool {
 	info, err := l.root.Stat(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -59,10 +60,10 @@ func (l *loader) admit(file string, reference Position) bool {
 		l.failf(reference, "cannot read %s: %v; files and the targets of links must be inside the project folder", file, causeOf(err))
 	case !info.Mode().IsRegular():
 		l.failf(reference, "%s is not a regular file", file)
-	case l.bytes+info.Size() > maxProjectBytes:
+	case l.bytesRead+info.Size() > maxProjectBytes:
 		l.failf(reference, "%s takes the project beyond %d MiB; load large data with selvedge import", file, maxProjectBytes>>20)
 	default:
-		l.bytes += info.Size()
+		l.bytesRead += info.Size()
 		l.Inputs = append(l.Inputs, file)
 		return true
 	}
@@ -70,7 +71,7 @@ func (l *loader) admit(file string, reference Position) bool {
 }
 
 func (l *loader) read(file string, reference Position) ([]byte, bool) {
-	if !l.admit(file, reference) {
+	if !l.addInput(file, reference) {
 		return nil, false
 	}
 	data, err := l.root.ReadFile(file)
@@ -93,8 +94,8 @@ func (l *loader) readText(file string, reference Position) ([]byte, bool) {
 	return text, err == nil
 }
 
-// entries lists a folder without its ignored files. A missing folder is empty.
-func (l *loader) entries(folder string) []fs.DirEntry {
+// listFolder lists a folder without its ignored files. A missing folder is empty.
+func (l *loader) listFolder(folder string) []fs.DirEntry {
 	entries, err := fs.ReadDir(l.root.FS(), folder)
 	if err != nil {
 		// A link whose target is missing must not pass for an empty folder: the apply would remove its contents.
@@ -105,8 +106,8 @@ func (l *loader) entries(folder string) []fs.DirEntry {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return isIgnored(e.Name()) })
 }
 
-// collectNamedFiles records the files that the manifest names, and the folders above them.
-func (l *loader) collectNamedFiles() {
+// collectExplicitFiles records the files that the manifest names, and the folders above them.
+func (l *loader) collectExplicitFiles() {
 	record := func(v any) {
 		for file := cleanPath(asString(v)); !l.explicitFiles[file]; file = path.Dir(file) {
 			l.explicitFiles[file] = true
@@ -128,7 +129,7 @@ func (l *loader) collectNamedFiles() {
 // discover returns the files of a folder that the manifest does not name, by base name. Each declares an object of that name.
 func (l *loader) discover(folder string, extensions []string) map[string]string {
 	found := map[string]string{}
-	for _, entry := range l.entries(folder) {
+	for _, entry := range l.listFolder(folder) {
 		file := folder + "/" + entry.Name()
 		switch name, extension := splitName(file); {
 		case l.explicitFiles[file] || isCompanion(file):

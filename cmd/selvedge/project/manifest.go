@@ -20,12 +20,12 @@ const (
 	maxDepth = 200
 	// maxAliasBytes bounds what aliases add to a manifest, since nested ones grow exponentially.
 	maxAliasBytes = 8 << 20
-	// nodeBytes is what a value counts against that bound besides its text.
-	nodeBytes = 64
+	// nodeOverheadBytes is charged against maxAliasBytes for each value, in addition to its text.
+	nodeOverheadBytes = 64
 )
 
-// leadingMark matches a "!" at the beginning of a value, which may have an anchor.
-var leadingMark = regexp.MustCompile(`^(&[\w-]+\s+)?!`)
+// leadingExclamation matches a "!" at the beginning of a value, after an optional YAML anchor.
+var leadingExclamation = regexp.MustCompile(`^(&[\w-]+\s+)?!`)
 
 var syntaxErrorLine = regexp.MustCompile(`^line (\d+): (.*)`)
 
@@ -46,8 +46,8 @@ func (l *loader) readManifest() object {
 			l.failf(Position{File: ManifestFile}, "the file is empty; write {} if the project needs no declarations")
 			return nil
 		case errors.Is(err, io.EOF):
-			d := &manifestDecoder{loader: l, marks: exclamationMarks(string(text)), expanding: map[*yaml.Node]bool{}}
-			manifest, _ := d.value(top, manifestSchema(), nil).(object)
+			d := &manifestDecoder{loader: l, exclamations: exclamationMarks(string(text)), expanding: map[*yaml.Node]bool{}}
+			manifest, _ := d.decodeValue(top, manifestSchema(), nil).(object)
 			return manifest
 		case err != nil:
 			l.reportSyntax(string(text), err)
@@ -85,9 +85,9 @@ func (l *loader) reportSyntax(text string, err error) {
 // text, a scalar is taken as it is written, so 007 and 1.10 keep their digits.
 type manifestDecoder struct {
 	*loader
-	expanding  map[*yaml.Node]bool // the anchors whose aliases enclose the current value
-	aliasBytes int
-	marks      map[[2]int]bool // by line and column; see exclamationMarks
+	expanding    map[*yaml.Node]bool // the anchors whose aliases enclose the current value
+	aliasBytes   int                 // charged against maxAliasBytes so far
+	exclamations map[[2]int]bool     // by line and column; see exclamationMarks
 }
 
 func (d *manifestDecoder) reject(n *yaml.Node, path []string, format string, args ...any) {
@@ -106,7 +106,7 @@ func exclamationMarks(text string) map[[2]int]bool {
 	for i, r := range text {
 		switch column++; r {
 		case '!', '&':
-			marks[[2]int{line, column}] = leadingMark.MatchString(text[i:])
+			marks[[2]int{line, column}] = leadingExclamation.MatchString(text[i:])
 		case '\n', '\r', '\u0085', '\u2028', '\u2029':
 			line, column = line+1, 0
 		}
@@ -116,42 +116,42 @@ func exclamationMarks(text string) map[[2]int]bool {
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
-// value returns nil for a value that it has rejected.
-func (d *manifestDecoder) value(n *yaml.Node, schema object, path []string) any {
+// decodeValue converts n to a JSON value of a type that the schema allows. If it cannot, it reports a problem and returns nil.
+func (d *manifestDecoder) decodeValue(n *yaml.Node, schema object, path []string) any {
 	if len(d.expanding) > 0 {
-		d.aliasBytes += nodeBytes + len(n.Value)
+		d.aliasBytes += nodeOverheadBytes + len(n.Value)
 	}
 	switch {
 	case n.Kind == yaml.AliasNode:
-		return d.alias(n, schema, path)
+		return d.decodeAlias(n, schema, path)
 	case len(path) > maxDepth:
 		d.reject(n, nil, "values are nested more than %d deep", maxDepth)
 		return nil
 	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str":
 		d.reject(n, path, "YAML takes %s for a tag; quote text that begins with !", n.Tag)
 		return nil
-	case n.Style&yaml.TaggedStyle == 0 && n.Kind == yaml.ScalarNode && d.marks[[2]int{n.Line, n.Column}]:
+	case n.Style&yaml.TaggedStyle == 0 && n.Kind == yaml.ScalarNode && d.exclamations[[2]int{n.Line, n.Column}]:
 		d.reject(n, path, "YAML takes ! for a tag; quote text that begins with !")
 		return nil
 	}
 	choices := alternatives(schema)
 	for _, jsonType := range possibleTypes(n) {
-		chosen, ok := choose(choices, jsonType)
+		chosen, ok := alternativeFor(choices, jsonType)
 		switch {
 		case !ok:
 			continue
 		case jsonType == "object":
-			return d.mapping(n, chosen, path)
+			return d.decodeMapping(n, chosen, path)
 		case jsonType == "array":
-			return d.sequence(n, asObject(chosen["items"]), path)
+			return d.decodeSequence(n, asObject(chosen["items"]), path)
 		}
-		return d.scalar(n, jsonType, chosen, path)
+		return d.decodeScalar(n, jsonType, chosen, path)
 	}
 	d.reject(n, path, "want %s, got %s", describeTypes(choices), describeNode(n))
 	return nil
 }
 
-func (d *manifestDecoder) alias(n *yaml.Node, schema object, path []string) any {
+func (d *manifestDecoder) decodeAlias(n *yaml.Node, schema object, path []string) any {
 	switch {
 	case d.expanding[n.Alias]:
 		d.reject(n, nil, "the anchor %s contains itself", n.Value)
@@ -162,7 +162,7 @@ func (d *manifestDecoder) alias(n *yaml.Node, schema object, path []string) any 
 	}
 	d.expanding[n.Alias] = true
 	defer delete(d.expanding, n.Alias)
-	return d.value(n.Alias, schema, path)
+	return d.decodeValue(n.Alias, schema, path)
 }
 
 // possibleTypes lists the JSON types that a node can stand for, the most natural first.
@@ -196,7 +196,7 @@ func describeNode(n *yaml.Node) string {
 	return fmt.Sprintf("%.60q", n.Value)
 }
 
-func (d *manifestDecoder) scalar(n *yaml.Node, jsonType string, schema object, path []string) any {
+func (d *manifestDecoder) decodeScalar(n *yaml.Node, jsonType string, schema object, path []string) any {
 	switch jsonType {
 	case "null":
 		return nil
@@ -222,16 +222,16 @@ func (d *manifestDecoder) enter(path []string, name string, n *yaml.Node) []stri
 	return path
 }
 
-func (d *manifestDecoder) sequence(n *yaml.Node, items object, path []string) []any {
+func (d *manifestDecoder) decodeSequence(n *yaml.Node, items object, path []string) []any {
 	list := make([]any, len(n.Content))
 	for i, item := range n.Content {
-		list[i] = d.value(item, items, d.enter(path, strconv.Itoa(i), item))
+		list[i] = d.decodeValue(item, items, d.enter(path, strconv.Itoa(i), item))
 	}
 	return list
 }
 
-func (d *manifestDecoder) mapping(n *yaml.Node, schema object, path []string) object {
-	out, lines := d.merged(n, schema, path), map[string]int{}
+func (d *manifestDecoder) decodeMapping(n *yaml.Node, schema object, path []string) object {
+	out, lines := d.inheritedMembers(n, schema, path), map[string]int{}
 	properties := asObject(schema["properties"])
 	for pair := range slices.Chunk(n.Content, 2) {
 		key, v := pair[0], pair[1]
@@ -240,7 +240,7 @@ func (d *manifestDecoder) mapping(n *yaml.Node, schema object, path []string) ob
 			member = schema["additionalProperties"]
 		}
 		if len(d.expanding) > 0 {
-			d.aliasBytes += nodeBytes + len(key.Value)
+			d.aliasBytes += nodeOverheadBytes + len(key.Value)
 		}
 		switch {
 		case key.Kind != yaml.ScalarNode:
@@ -254,14 +254,14 @@ func (d *manifestDecoder) mapping(n *yaml.Node, schema object, path []string) ob
 			d.reject(key, path, "unknown member %q%s", key.Value, suggest(key.Value, sortedKeys(properties)))
 		default:
 			lines[key.Value] = key.Line
-			out[key.Value] = d.value(v, asObject(member), d.enter(path, key.Value, key))
+			out[key.Value] = d.decodeValue(v, asObject(member), d.enter(path, key.Value, key))
 		}
 	}
 	return out
 }
 
-// merged returns the members that a mapping inherits through "<<". Earlier sources take precedence.
-func (d *manifestDecoder) merged(n *yaml.Node, schema object, path []string) object {
+// inheritedMembers returns the members that a mapping inherits through "<<". Earlier sources take precedence.
+func (d *manifestDecoder) inheritedMembers(n *yaml.Node, schema object, path []string) object {
 	out := object{}
 	for pair := range slices.Chunk(n.Content, 2) {
 		if pair[0].ShortTag() != "!!merge" {
@@ -272,7 +272,7 @@ func (d *manifestDecoder) merged(n *yaml.Node, schema object, path []string) obj
 			sources = pair[1].Content
 		}
 		for _, source := range sources {
-			inherited, ok := d.value(source, schema, path).(object)
+			inherited, ok := d.decodeValue(source, schema, path).(object)
 			if !ok {
 				d.reject(source, path, "<< needs a mapping or a list of mappings")
 			}

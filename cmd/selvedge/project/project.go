@@ -4,7 +4,7 @@
 // Export is its inverse: loading the exported files gives the same definition. Only the imports of code may lead
 // out of the folder, and nothing is written outside it.
 //
-// The package checks the form of a project. The location (server) checks its meaning, and Project.Locate finds the source of what it reports.
+// The package checks only syntax and structure. The server checks the semantics, and Project.Locate maps its findings to files and lines.
 //
 // An apply changes a fabric (database) until it matches the definition. The site is the set of static files that the fabric serves.
 package project
@@ -85,9 +85,9 @@ func (list Problems) Err() error {
 // Project is a loaded folder.
 type Project struct {
 	Dir      string
-	Fabric   string   // the manifest's choice; empty if it has none
+	Fabric   string   // the fabric that the manifest names, or ""
 	Inputs   []string // the files that were read: absolute, or relative to Dir
-	Warnings Problems // what the reader of seed files had to guess
+	Warnings Problems // assumptions made in parsing the seed files
 
 	definition    object              // with its variables unexpanded
 	secrets       object              // the options of each secret
@@ -113,11 +113,11 @@ func (p *Project) Locate(path []string, message string) Problem {
 	if at.File == ManifestFile && len(path) > 0 {
 		message = strings.Join(path, ".") + ": " + message
 	}
-	return p.problem(at, message)
+	return p.newProblem(at, message)
 }
 
-// problem names the file as seen from the working directory, so that terminals and editors can open it.
-func (p *Project) problem(at Position, message string) Problem {
+// newProblem returns a problem whose file path includes p.Dir, so that terminals and editors can open it.
+func (p *Project) newProblem(at Position, message string) Problem {
 	at.File = filepath.Join(p.Dir, filepath.FromSlash(at.File))
 	return Problem{at, message}
 }
@@ -130,12 +130,12 @@ type loader struct {
 	*Project
 	root          *os.Root
 	explicitFiles map[string]bool // the files that the manifest names, which discover skips
-	bytes         int64           // read so far
+	bytesRead     int64           // limited by maxProjectBytes
 	problems      Problems
 }
 
 func (l *loader) failf(at Position, format string, args ...any) {
-	l.problems = append(l.problems, l.problem(at, fmt.Sprintf(format, args...)))
+	l.problems = append(l.problems, l.newProblem(at, fmt.Sprintf(format, args...)))
 }
 
 // CheckFolder returns an error unless dir has a manifest.
@@ -146,9 +146,9 @@ func CheckFolder(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, ManifestFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, near := range []string{"selvedge.yml", "selvedge.yaml.txt"} {
-		if _, err := os.Stat(filepath.Join(dir, near)); err == nil {
-			return fmt.Errorf("rename %s to %s", filepath.Join(dir, near), ManifestFile)
+	for _, misspelling := range []string{"selvedge.yml", "selvedge.yaml.txt"} {
+		if _, err := os.Stat(filepath.Join(dir, misspelling)); err == nil {
+			return fmt.Errorf("rename %s to %s", filepath.Join(dir, misspelling), ManifestFile)
 		}
 	}
 	return fmt.Errorf("%s does not exist; selvedge init creates a project, and selvedge pull writes that of a fabric", filepath.Join(dir, ManifestFile))
@@ -169,7 +169,7 @@ func openLoader(dir string) (*loader, error) {
 // DeclaredFabric returns the fabric that a folder's manifest names, even if the project has problems, or "".
 func DeclaredFabric(dir string) string { return asString(peekManifest(dir)["fabric"]) }
 
-// peekManifest returns what can be read of a folder's manifest.
+// peekManifest returns the parsable part of a folder's manifest, and ignores all problems.
 func peekManifest(dir string) object {
 	l, err := openLoader(dir)
 	if err != nil {
@@ -189,8 +189,8 @@ func Load(dir string) (*Project, error) {
 	if l.definition = l.readManifest(); l.definition == nil {
 		return nil, l.problems.Err()
 	}
-	l.Fabric, _ = take(l.definition, "fabric").(string)
-	l.collectNamedFiles()
+	l.Fabric, _ = popMember(l.definition, "fabric").(string)
+	l.collectExplicitFiles()
 	l.loadSecrets()
 	for _, kind := range namedSources() {
 		l.loadSources(kind)
@@ -215,7 +215,7 @@ func isEmpty(v any) bool {
 	return v == nil
 }
 
-// asObject returns an empty object for a value of another type, which the check against the schema has reported.
+// asObject returns v as an object, or an empty object if v has another type. Schema validation reports wrong types.
 func asObject(v any) object {
 	if o, ok := v.(object); ok {
 		return o
@@ -233,8 +233,8 @@ func asString(v any) string {
 	return text
 }
 
-// take removes a member and returns its value.
-func take(o object, name string) any {
+// popMember removes a member and returns its value.
+func popMember(o object, name string) any {
 	v := o[name]
 	delete(o, name)
 	return v
@@ -242,7 +242,7 @@ func take(o object, name string) any {
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// decodeObject keeps all digits of numbers.
+// decodeObject decodes a JSON object, with json.Number for numbers so that no digits are lost.
 func decodeObject(text []byte) (object, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()

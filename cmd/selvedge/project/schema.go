@@ -10,11 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
-func typed(jsonType, description string) object {
+func typeSchema(jsonType, description string) object {
 	return object{"type": jsonType, "description": description}
 }
 
-func mapOf(values object, description string) object {
+func mapSchema(values object, description string) object {
 	return object{"type": "object", "additionalProperties": values, "description": description}
 }
 
@@ -27,16 +27,16 @@ func manifestSchema() object {
 		allowSourceFile(asObject(asObject(sections[kind.section])["additionalProperties"]))
 	}
 	allowSourceFile(asObject(asObject(sections["migrations"])["items"]))
-	sections["fabric"] = typed("string", "The fabric to apply to. It is created if it is missing.")
-	sections["scripts"] = mapOf(typed("string", "The entry file."), "Browser code to bundle, by its path in the site.")
-	sections["files"] = mapOf(typed("string", "A file of the project."), "Static files besides those of public/, by their path in the site.")
+	sections["fabric"] = typeSchema("string", "The fabric to apply to. It is created if it is missing.")
+	sections["scripts"] = mapSchema(typeSchema("string", "The entry file."), "Browser code to bundle, by its path in the site.")
+	sections["files"] = mapSchema(typeSchema("string", "A file of the project."), "Static files besides those of public/, by their path in the site.")
 	seed := asObject(sections["seed"])
-	seed["additionalProperties"] = object{"anyOf": []any{seed["additionalProperties"], typed("string", "A file with the documents.")}}
+	seed["additionalProperties"] = object{"anyOf": []any{seed["additionalProperties"], typeSchema("string", "A file with the documents.")}}
 	secret := object{"type": "object", "additionalProperties": false, "properties": object{
-		"generate": typed("boolean", "Set a random value if the fabric lacks the secret."),
-		"default":  typed("string", "The value if the fabric lacks the secret. ${NAME} reads the environment."),
+		"generate": typeSchema("boolean", "Set a random value if the fabric lacks the secret."),
+		"default":  typeSchema("string", "The value if the fabric lacks the secret. ${NAME} reads the environment."),
 	}}
-	sections["secrets"] = object{"anyOf": []any{sections["secrets"], mapOf(secret, "Secrets by name.")}}
+	sections["secrets"] = object{"anyOf": []any{sections["secrets"], mapSchema(secret, "Secrets by name.")}}
 	allowBareNames(schema)
 	return schema
 }
@@ -44,8 +44,8 @@ func manifestSchema() object {
 func allowSourceFile(schema object) {
 	delete(schema, "required")
 	properties := asObject(schema["properties"])
-	properties["file"] = typed("string", "The source file, if it is not found by the name.")
-	properties["verbatim"] = typed("boolean", "Send the file byte for byte, without bundling, and FILE.map as its source map.")
+	properties["file"] = typeSchema("string", "The source file, if it is not found by the name.")
+	properties["verbatim"] = typeSchema("boolean", "Send the file byte for byte, without bundling, and FILE.map as its source map.")
 }
 
 // allowBareNames lets editors accept a name without a value wherever an object is expected.
@@ -79,8 +79,8 @@ func typeOf(schema any) string {
 	return asString(asObject(schema)["type"])
 }
 
-// choose finds the alternative for a value of a JSON type.
-func choose(choices []any, jsonType string) (object, bool) {
+// alternativeFor returns the first schema among choices that accepts a JSON type.
+func alternativeFor(choices []any, jsonType string) (object, bool) {
 	i := slices.IndexFunc(choices, func(schema any) bool { return typeOf(schema) == "" || typeOf(schema) == jsonType })
 	if i < 0 {
 		return nil, false

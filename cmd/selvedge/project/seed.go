@@ -39,7 +39,7 @@ func (l *loader) readSeed(collection, file string) []any {
 		l.failf(Position{File: file}, "%v", err)
 	}
 	for _, warning := range warnings {
-		l.Warnings = append(l.Warnings, l.problem(Position{File: file}, warning))
+		l.Warnings = append(l.Warnings, l.newProblem(Position{File: file}, warning))
 	}
 	documents := []any{}
 	for _, row := range rows {
@@ -90,7 +90,7 @@ func openRows(file string, data []byte, types map[string]string) (*rowfile.Reade
 	return rowfile.Open(rowfile.Input{Name: file, At: bytes.NewReader(data), Size: int64(len(data))}, rowfile.Options{Types: types, MaxExpanded: maxProjectBytes})
 }
 
-// readRows reads a whole file. Its messages attribute flags to the import command, since a seed file has no options.
+// readRows parses a whole seed file. A seed file has no options, so errors and warnings name the flags of `selvedge import` instead.
 func readRows(file string, data []byte, types map[string]string) (rows []rowfile.Row, warnings []string, err error) {
 	respell := func(message string) string {
 		return rowfile.Respell(message, func(option string) string { return "selvedge import --" + option })

@@ -13,17 +13,17 @@ const publicFolder = "public"
 
 // loadSite gathers the static files: those of public/, those that the manifest names, and the bundled scripts.
 func (l *loader) loadSite() {
-	files, origins := object{}, map[string]string{}
+	files, sourceFiles := object{}, map[string]string{}
 	add := func(sitePath, file string, content []byte, at Position) {
-		if other, taken := origins[sitePath]; taken {
+		if other, taken := sourceFiles[sitePath]; taken {
 			l.failf(at, "%s and %s are both served as %s; remove one of them", other, file, sitePath)
 		}
-		files[sitePath], origins[sitePath] = base64.StdEncoding.EncodeToString(content), file
+		files[sitePath], sourceFiles[sitePath] = base64.StdEncoding.EncodeToString(content), file
 		l.positions[pathKey("files", sitePath)] = at
 	}
-	named, scripts := asObject(l.definition["files"]), asObject(take(l.definition, "scripts"))
-	for _, sitePath := range sortedKeys(named) {
-		file, at := cleanPath(asString(named[sitePath])), l.position("files", sitePath)
+	explicit, scripts := asObject(l.definition["files"]), asObject(popMember(l.definition, "scripts"))
+	for _, sitePath := range sortedKeys(explicit) {
+		file, at := cleanPath(asString(explicit[sitePath])), l.position("files", sitePath)
 		content, _ := l.read(file, at)
 		add(sitePath, file, content, at)
 	}
@@ -40,7 +40,7 @@ func (l *loader) loadSite() {
 
 // publicFiles lists the files below a folder. It refuses links, which could publish a private file unnoticed.
 func (l *loader) publicFiles(folder string) (files []string) {
-	for _, entry := range l.entries(folder) {
+	for _, entry := range l.listFolder(folder) {
 		switch file := folder + "/" + entry.Name(); {
 		case !utf8.ValidString(file):
 			l.failf(Position{File: folder}, "the name %q is not UTF-8; rename it", entry.Name())

@@ -17,12 +17,12 @@ var bundleError = regexp.MustCompile(`^(.+?):(\d+):\d+: (.*)`)
 
 // sourceKind describes objects whose source text is in a file of its own.
 type sourceKind struct {
-	section    string   // in the definition; also the name of the folder
-	member     string   // holds the source text
-	extensions []string // the first is that of an object without a language
+	section     string   // in the definition; also the name of the folder
+	sourceField string   // the field of the object that holds the source text
+	extensions  []string // the first is the default, for an object without a language
 }
 
-// namedSources lists the kinds whose section is a map by name.
+// namedSources lists the kinds whose section of the definition is a map keyed by name. Migrations are a list.
 func namedSources() []sourceKind {
 	return []sourceKind{
 		{"functions", "code", []string{".js", ".ts", ".mjs", ".mts", ".wasm"}},
@@ -53,31 +53,31 @@ func (l *loader) loadSources(kind sourceKind) {
 
 // loadSource puts the source text of an object into its options, and returns the file that it came from, if any.
 // key is the object's name or index in its section.
-func (l *loader) loadSource(kind sourceKind, key, name string, options object, found map[string]string) string {
+func (l *loader) loadSource(kind sourceKind, key, name string, options object, discovered map[string]string) string {
 	at := l.position(kind.section, key, "file")
-	named, verbatim := asString(take(options, "file")), take(options, "verbatim") == true
-	_, inline := options[kind.member]
-	file := cmp.Or(named, found[name])
+	explicitFile, verbatim := asString(popMember(options, "file")), popMember(options, "verbatim") == true
+	_, inline := options[kind.sourceField]
+	file := cmp.Or(explicitFile, discovered[name])
 	_, extension := splitName(file)
 	switch {
 	case inline && file != "":
-		l.failf(at, "%s has both %q in the manifest and the file %s; remove one of them", name, kind.member, file)
+		l.failf(at, "%s has both %q in the manifest and the file %s; remove one of them", name, kind.sourceField, file)
 	case inline:
-	case named != "" && found[name] != "":
-		l.failf(at, "%s has both the files %s and %s; remove one of them", name, named, found[name])
+	case explicitFile != "" && discovered[name] != "":
+		l.failf(at, "%s has both the files %s and %s; remove one of them", name, explicitFile, discovered[name])
 	case file == "":
 		l.failf(at, "%s has no source: create %s/%s with one of the extensions %s, or set \"file\"%s",
-			name, kind.section, name, strings.Join(kind.extensions, ", "), didYouMean(name, sortedKeys(found)))
+			name, kind.section, name, strings.Join(kind.extensions, ", "), didYouMean(name, sortedKeys(discovered)))
 	case !slices.Contains(kind.extensions, extension):
 		l.failf(at, "%s must end with %s", file, strings.Join(kind.extensions, ", "))
-	case kind.member == "code" && (options["language"] != nil || options["sourceMap"] != nil):
+	case kind.sourceField == "code" && (options["language"] != nil || options["sourceMap"] != nil):
 		l.failf(at, "the language and the source map of %s follow from %s; remove them from the manifest", name, file)
 	default:
 		file = cleanPath(file)
-		l.positions[pathKey(kind.section, key, kind.member)] = Position{File: file}
+		l.positions[pathKey(kind.section, key, kind.sourceField)] = Position{File: file}
 		source := l.readSource(file, verbatim, at)
-		options[kind.member] = source.Code
-		if kind.member == "code" && (source.Language != "js" || kind.section == "migrations") {
+		options[kind.sourceField] = source.Code
+		if kind.sourceField == "code" && (source.Language != "js" || kind.section == "migrations") {
 			options["language"] = source.Language
 		}
 		if source.SourceMap != "" {
@@ -127,7 +127,7 @@ func (l *loader) readVerbatim(file string, reference Position) string {
 }
 
 func (l *loader) bundle(build func(root, file string) (bundle.Result, error), file string, reference Position) bundle.Result {
-	if !l.admit(file, reference) {
+	if !l.addInput(file, reference) {
 		return bundle.Result{}
 	}
 	result, err := build(l.Dir, file)

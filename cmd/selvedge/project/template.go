@@ -18,7 +18,7 @@ import (
 //go:embed all:templates
 var templates embed.FS
 
-var fabricName = regexp.MustCompile(`^[A-Za-z][\w-]{0,63}$`)
+var validFabricName = regexp.MustCompile(`^[A-Za-z][\w-]{0,63}$`)
 
 // Templates lists the names of the templates.
 func Templates() (names []string) {
@@ -36,7 +36,7 @@ func Template(template, projectName string) (Files, error) {
 	}
 	files := Files{}
 	err := files.copyFrom(templates, "templates/"+template, "")
-	if fabricName.MatchString(projectName) && !strings.EqualFold(projectName, "null") {
+	if validFabricName.MatchString(projectName) && !strings.EqualFold(projectName, "null") {
 		files[ManifestFile] = bytes.Replace(files[ManifestFile], []byte("\nfabric: app\n"), []byte("\nfabric: "+projectName+"\n"), 1)
 	}
 	return files, err

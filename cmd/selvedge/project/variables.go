@@ -19,12 +19,12 @@ const (
 )
 
 var (
-	// reference matches the escape "$${", and all from "${" to the next closing brace, so that a malformed reference is noticed.
-	reference     = regexp.MustCompile(`\$\$\{|\$\{[^}]*\}?`)
-	referenceForm = regexp.MustCompile(`^\$\{([A-Za-z_]\w*)(:-([^{}]*))?\}$`)
+	// variablePattern matches the escape "$${", and all from "${" to the next closing brace, so that a malformed reference is noticed.
+	variablePattern      = regexp.MustCompile(`\$\$\{|\$\{[^}]*\}?`)
+	validVariablePattern = regexp.MustCompile(`^\$\{([A-Za-z_]\w*)(:-([^{}]*))?\}$`)
 )
 
-// loadSecrets leaves the names of the secrets in the definition, and keeps their options.
+// loadSecrets moves the options of the secrets to l.secrets, and leaves only their names in the definition.
 func (l *loader) loadSecrets() {
 	declared, ok := l.definition["secrets"].(object)
 	if !ok {
@@ -46,7 +46,7 @@ func (l *loader) loadSecrets() {
 func (p *Project) Resolve(lookup func(name string) string) (definition []byte, secrets map[string]string, err error) {
 	var problems Problems
 	expand := func(text string, path []string) string {
-		return reference.ReplaceAllStringFunc(text, func(written string) string {
+		return variablePattern.ReplaceAllStringFunc(text, func(written string) string {
 			expanded, err := expandReference(written, lookup)
 			if err != nil {
 				problems = append(problems, p.Locate(path, err.Error()))
@@ -88,8 +88,8 @@ func (p *Project) AddressSecrets() map[string][]string {
 	return found
 }
 
-// StaysAtLocation reports whether all functions with a secret have HostVariable as their only host.
-func (p *Project) StaysAtLocation(secret string) bool {
+// IsOnlyForOwnHost reports whether every function that may read a secret has HostVariable as its only allowed host.
+func (p *Project) IsOnlyForOwnHost(secret string) bool {
 	for _, v := range asObject(p.definition["functions"]) {
 		options := asObject(v)
 		if slices.Contains(stringsOf(options["secrets"]), secret) && !slices.Equal(stringsOf(options["hosts"]), []string{"${" + HostVariable + "}"}) {
@@ -103,7 +103,7 @@ func expandReference(written string, lookup func(string) string) (string, error)
 	if written == "$${" {
 		return "${", nil
 	}
-	m := referenceForm.FindStringSubmatch(written)
+	m := validVariablePattern.FindStringSubmatch(written)
 	if m == nil {
 		return "", fmt.Errorf("malformed variable %s; write ${NAME} or ${NAME:-default}, or $${ for the characters themselves", written)
 	}

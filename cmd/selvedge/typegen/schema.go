@@ -14,10 +14,10 @@ type object = map[string]any
 // translator turns JSON Schemas into types. The target of each reference becomes an alias, which allows recursion and keeps the output
 // as small as the schema.
 type translator struct {
-	root       any               // the schema of the present collection
+	root       any               // the schema of the collection being translated
 	aliasByRef map[string]string // its aliases, by reference and CRDT node
-	aliases    []string          // declarations
-	direct     []string          // the aliases being expanded since the last object or array; TypeScript forbids a cycle among them
+	aliases    []string          // the TypeScript declarations of the aliases of all collections
+	expanding  []string          // the aliases being expanded since the last object or array; TypeScript forbids a cycle among them
 }
 
 // typeOf returns the type of a schema. declared is nil unless the value is the document or has CRDT declarations.
@@ -33,17 +33,17 @@ func (t *translator) typeOf(schema any, declared *crdtNode) string {
 		return literal(v)
 	}
 	if values, ok := s["enum"].([]any); ok {
-		return union(each(values, literal))
+		return union(mapTypes(values, literal))
 	}
-	same := func(schema any) string { return t.typeOf(schema, declared) }
+	translate := func(schema any) string { return t.typeOf(schema, declared) }
 	all, _ := s["allOf"].([]any)
-	parts := each(all, same)
+	parts := mapTypes(all, translate)
 	if ref, ok := s["$ref"].(string); ok {
-		parts = append(parts, t.reference(ref, declared))
+		parts = append(parts, t.aliasFor(ref, declared))
 	}
 	for _, keyword := range []string{"anyOf", "oneOf"} {
 		if list, ok := s[keyword].([]any); ok {
-			parts = append(parts, union(each(list, same)))
+			parts = append(parts, union(mapTypes(list, translate)))
 		}
 	}
 	kinds := kindsOf(s)
@@ -51,19 +51,19 @@ func (t *translator) typeOf(schema any, declared *crdtNode) string {
 		kinds = []any{"object"}
 	}
 	if kinds != nil {
-		parts = append(parts, union(each(kinds, func(kind any) string { return t.ofKind(kind, s, declared) })))
+		parts = append(parts, union(mapTypes(kinds, func(kind any) string { return t.typeOfKind(kind, s, declared) })))
 	}
 	return intersection(parts)
 }
 
-func each(list []any, translate func(any) string) (types []string) {
+func mapTypes(list []any, translate func(any) string) (types []string) {
 	for _, item := range list {
 		types = append(types, translate(item))
 	}
 	return types
 }
 
-// kindsOf returns the JSON types that a schema names, or else the one that its keywords are meant for.
+// kindsOf returns the JSON types that a schema declares. Without "type", it infers object or array from the other keywords.
 func kindsOf(s object) []any {
 	switch list, isList := s["type"].([]any); {
 	case isList:
@@ -78,23 +78,23 @@ func kindsOf(s object) []any {
 	return nil
 }
 
-func (t *translator) ofKind(kind any, s object, declared *crdtNode) string {
-	defer func(outer []string) { t.direct = outer }(t.direct)
-	t.direct = nil
+func (t *translator) typeOfKind(kind any, s object, declared *crdtNode) string {
+	defer func(outer []string) { t.expanding = outer }(t.expanding)
+	t.expanding = nil
 	switch name, _ := kind.(string); name {
 	case "string", "number", "boolean", "null":
 		return name
 	case "integer":
 		return "number"
 	case "array":
-		return t.array(s)
+		return t.arrayType(s)
 	case "object":
-		return t.object(s, declared)
+		return t.objectType(s, declared)
 	}
 	return anyType
 }
 
-func (t *translator) array(s object) string {
+func (t *translator) arrayType(s object) string {
 	prefix, _ := s["prefixItems"].([]any)
 	rest := s["items"]
 	if list, ok := rest.([]any); ok { // drafts before 2020
@@ -113,19 +113,19 @@ func (t *translator) array(s object) string {
 	return "[" + strings.Join(items, ", ") + ", ..." + arrayOf(t.typeOf(rest, nil)) + "]"
 }
 
-func (t *translator) object(s object, declared *crdtNode) string {
+func (t *translator) objectType(s object, declared *crdtNode) string {
 	members := t.members(s, declared)
-	others := anyType
+	additionalType := anyType
 	if s["patternProperties"] == nil {
-		others = t.typeOf(s["additionalProperties"], nil)
+		additionalType = t.typeOf(s["additionalProperties"], nil)
 	}
 	switch {
-	case others == neverType:
+	case additionalType == neverType:
 		return block(members)
 	case len(members) > 0 || declared != nil: // an index signature also covers the named fields, and _key
-		others = anyType
+		additionalType = anyType
 	}
-	return block(append(members, "[field: string]: "+others))
+	return block(append(members, "[field: string]: "+additionalType))
 }
 
 // members declares the fields that an object's schema or CRDT declarations name.
@@ -135,17 +135,17 @@ func (t *translator) members(s object, declared *crdtNode) (members []string) {
 		fields = declared.fields
 	}
 	properties, _ := s["properties"].(object)
-	marks := map[string]string{}
+	optionalMarks := map[string]string{}
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(properties)), maps.Keys(fields)) {
-		marks[name] = "?"
+		optionalMarks[name] = "?"
 	}
 	required, _ := s["required"].([]any)
 	for _, item := range required {
 		if name, ok := item.(string); ok {
-			marks[name] = ""
+			optionalMarks[name] = ""
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(marks)) {
+	for _, name := range slices.Sorted(maps.Keys(optionalMarks)) {
 		property, _ := properties[name].(object)
 		if text, ok := property["description"].(string); ok {
 			members = append(members, comment(text))
@@ -154,31 +154,31 @@ func (t *translator) members(s object, declared *crdtNode) (members []string) {
 		if typ == anyType && properties == nil && fields[name] == nil {
 			typ = "unknown" // another part of the schema may give the type, which `any` would erase
 		}
-		members = append(members, literal(name)+marks[name]+": "+typ)
+		members = append(members, literal(name)+optionalMarks[name]+": "+typ)
 	}
 	return members
 }
 
-// reference returns the alias for a pointer into the schema, and the type `any` for other references.
-func (t *translator) reference(ref string, declared *crdtNode) string {
-	key, target := fmt.Sprintf("%s %p", ref, declared), resolve(t.root, ref)
+// aliasFor returns the alias for a pointer into the schema, and the type `any` for other references.
+func (t *translator) aliasFor(ref string, declared *crdtNode) string {
+	key, target := fmt.Sprintf("%s %p", ref, declared), resolvePointer(t.root, ref)
 	name, known := t.aliasByRef[key]
 	switch {
-	case target == nil || known && slices.Contains(t.direct, name): // an alias cannot be defined by itself
+	case target == nil || known && slices.Contains(t.expanding, name): // an alias cannot be defined by itself
 		return anyType
 	case known:
 		return name
 	}
 	at := len(t.aliases)
 	name = fmt.Sprint("Schema", at+1)
-	t.aliasByRef[key], t.aliases, t.direct = name, append(t.aliases, ""), append(t.direct, name)
+	t.aliasByRef[key], t.aliases, t.expanding = name, append(t.aliases, ""), append(t.expanding, name)
 	typ := t.typeOf(target, declared)
-	t.aliases[at], t.direct = "\n"+comment(ref)+"\ntype "+name+" = "+typ+"\n", t.direct[:len(t.direct)-1]
+	t.aliases[at], t.expanding = "\n"+comment(ref)+"\ntype "+name+" = "+typ+"\n", t.expanding[:len(t.expanding)-1]
 	return name
 }
 
-// resolve follows a JSON pointer in a fragment. It returns nil if there is no such place.
-func resolve(schema any, ref string) any {
+// resolvePointer follows a JSON pointer such as "#/$defs/item". It returns nil if the target does not exist.
+func resolvePointer(schema any, ref string) any {
 	ref, err := url.PathUnescape(ref)
 	steps := strings.Split(ref, "/")
 	if err != nil || steps[0] != "#" {

@@ -62,7 +62,7 @@ func Files(definitionJSON []byte, functionFiles map[string]string) (map[string][
 	}
 	var t translator
 	for _, name := range slices.Sorted(maps.Keys(d.Collections)) {
-		collections[name] = t.collection(d.Collections[name])
+		collections[name] = t.documentType(d.Collections[name])
 	}
 	for name := range d.Functions {
 		functions[name] = signature("")
@@ -71,14 +71,14 @@ func Files(definitionJSON []byte, functionFiles map[string]string) (map[string][
 		functions[name] = signature(file)
 	}
 	client := header +
-		"\n/** The documents of each collection, without `_key`, `_id` and `_rev`. */\nexport interface Collections " + byName(collections) +
-		"\n/** The event and the result of each function. */\nexport interface Functions " + byName(functions) +
+		"\n/** The documents of each collection, without `_key`, `_id` and `_rev`. */\nexport interface Collections " + interfaceBody(collections) +
+		"\n/** The event and the result of each function. */\nexport interface Functions " + interfaceBody(functions) +
 		strings.Join(t.aliases, "") + signatureTypes + "\nexport {}\n"
 	base := strings.ReplaceAll(templates.Declarations, "export interface Database ", "export interface UntypedDatabase ")
 	return map[string][]byte{ClientFile: []byte(client), FunctionsFile: []byte(header + base + typedDatabase)}, nil
 }
 
-func byName(types map[string]string) string {
+func interfaceBody(types map[string]string) string {
 	var members []string
 	for _, name := range slices.Sorted(maps.Keys(types)) {
 		members = append(members, literal(name)+": "+types[name])
@@ -86,7 +86,7 @@ func byName(types map[string]string) string {
 	return block(members) + "\n"
 }
 
-// signature lets tsc derive the types of a function from its source, so they follow edits without a new run.
+// signature returns the type of a function as an import of its source file, so that it follows edits without being generated again.
 func signature(file string) string {
 	extension := path.Ext(file)
 	imported, ok := map[string]string{".ts": ".js", ".js": ".js", ".mts": ".mjs", ".mjs": ".mjs"}[extension]
@@ -96,8 +96,8 @@ func signature(file string) string {
 	return "Signature<typeof import(" + literal("./"+strings.TrimSuffix(filepath.ToSlash(file), extension)+imported) + ")>"
 }
 
-// collection returns the type of the documents of a collection.
-func (t *translator) collection(c collection) string {
+// documentType returns the type of the documents of a collection.
+func (t *translator) documentType(c collection) string {
 	t.root, t.aliasByRef = c.Schema, map[string]string{}
 	if form, _ := c.Schema.(object); form["rule"] != nil {
 		t.root = form["rule"]

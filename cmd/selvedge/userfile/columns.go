@@ -18,7 +18,7 @@ const (
 	countColumn     = "count"
 )
 
-// columns names the column of each kind that a file has.
+// columns maps each kind of column to its name in the file.
 type columns map[string]string
 
 // hasPosition reports whether the columns identify a place.
@@ -26,8 +26,8 @@ func (c columns) hasPosition() bool {
 	return c[cityColumn] != "" || c[countryColumn] != "" || c[latitudeColumn] != "" && c[longitudeColumn] != ""
 }
 
-// names lists common column names, normalized by cities.Fold, best first.
-func names() []struct{ kind, names string } {
+// columnSynonyms lists the common names for each kind of column, normalized by cities.Fold, in order of preference.
+func columnSynonyms() []struct{ kind, names string } {
 	return []struct{ kind, names string }{
 		{latitudeColumn, "latitude,lat,breitengrad,geografische breite,geographische breite,breite,latitud,latitudine,breddegrad,y"},
 		{longitudeColumn, "longitude,lon,lng,long,langengrad,laengengrad,geografische lange,geographische lange,lange,laenge,longitud,longitudine,lengdegrad,x"},
@@ -42,14 +42,14 @@ func names() []struct{ kind, names string } {
 	}
 }
 
-// recognizeColumns finds out what the columns with these names hold.
+// recognizeColumns matches the names of a header against columnSynonyms.
 func recognizeColumns(header []string) columns {
 	found := columns{}
 	folded := make([]string, len(header))
 	for i, name := range header {
 		folded[i] = cities.Fold(name)
 	}
-	for _, kind := range names() {
+	for _, kind := range columnSynonyms() {
 		for name := range strings.SplitSeq(kind.names, ",") {
 			if at := slices.Index(folded, name); at >= 0 {
 				found[kind.kind] = header[at]
@@ -65,7 +65,7 @@ func recognizeColumns(header []string) columns {
 
 // guessCount picks the first column whose name contains a word for users as the count column.
 func (c columns) guessCount(header, folded []string) {
-	for _, kind := range names() {
+	for _, kind := range columnSynonyms() {
 		for name := range strings.SplitSeq(kind.names, ",") {
 			for i, columnName := range folded {
 				if kind.kind == countColumn && slices.Contains(strings.Fields(columnName), name) && !slices.Contains(c.list(), header[i]) {

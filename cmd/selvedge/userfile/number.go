@@ -23,8 +23,8 @@ func stripNumber(text string) string {
 	}, text)
 }
 
-// observe learns from one number. 12.5, 0.125 and 1,234.567 prove a decimal point. 12.345
-// does not, because it may be twelve thousand.
+// observe records the decimal separator of a number, if it is unambiguous. 12.5, 0.125 and 1,234.567 prove a decimal point.
+// 12.345 does not, because it may be twelve thousand.
 func (s *separators) observe(text string) {
 	text = stripNumber(text)
 	last := strings.LastIndexAny(text, ".,")
@@ -40,8 +40,8 @@ func (s *separators) observe(text string) {
 	s.comma = s.comma || mark == ","
 }
 
-// read parses a number.
-func (s separators) read(text string) (float64, error) {
+// parseCount parses a number of users with the separators that observe has found.
+func (s separators) parseCount(text string) (float64, error) {
 	if s.point && s.comma {
 		return 0, errors.New("the column has numbers with a decimal point and others with a decimal comma: write all in one way")
 	}
@@ -74,11 +74,11 @@ func (s separators) read(text string) (float64, error) {
 	return value, nil
 }
 
-// maxCount keeps sums exact.
+// maxCount is the largest number of users in one row. It keeps float64 sums exact.
 const maxCount = 1e12
 
-// degrees reads a coordinate: 52.52, 52,52, 52.52° N or 52° 31' 12" N.
-func degrees(text string, limit float64) (float64, error) {
+// parseDegrees reads a coordinate: 52.52, 52,52, 52.52° N or 52° 31' 12" N.
+func parseDegrees(text string, limit float64) (float64, error) {
 	errInvalid := fmt.Errorf("%.40q is not a coordinate: want degrees, as 52.52 or 13,405", text)
 	sign, rest := 1.0, strings.ToUpper(text)
 	if at := strings.IndexAny(rest, "NSEWO"); at >= 0 { // O is read as Ost (east), although it may mean Ouest
@@ -110,16 +110,16 @@ func degrees(text string, limit float64) (float64, error) {
 	return sign * value, nil
 }
 
-// pair parses a latitude and a longitude in one field, such as "52.52, 13.405" or "(52.52 13.405)".
-func pair(text string) (latitude, longitude float64, ok bool) {
+// parseLatLon parses a latitude and a longitude in one field, such as "52.52, 13.405" or "(52.52 13.405)".
+func parseLatLon(text string) (latitude, longitude float64, ok bool) {
 	parts := strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("(),;[]/", r) })
 	if len(parts) != 2 || !strings.ContainsAny(parts[0], "0123456789") {
 		return 0, 0, false
 	}
-	latitude, err := degrees(parts[0], 90)
+	latitude, err := parseDegrees(parts[0], 90)
 	if err != nil {
 		return 0, 0, false
 	}
-	longitude, err = degrees(parts[1], 180)
+	longitude, err = parseDegrees(parts[1], 180)
 	return latitude, longitude, err == nil
 }

@@ -15,9 +15,9 @@ import (
 // reader converts a file to rows.
 type reader struct {
 	*File
-	known        *cities.Cities
+	gazetteer    *cities.Cities
 	columns      columns
-	numbers      separators
+	separators   separators
 	rows         []textRow
 	countryUsers map[string]float64 // users with only a country, by country
 }
@@ -43,7 +43,7 @@ func (e *LineError) Unwrap() error { return e.Err }
 // scanColumns recognizes the columns of a format without a header. It reads all rows, because any row can lack a field.
 func scanColumns(source *rowfile.Reader) (columns, error) {
 	all, firstLine, empty := map[string]string{}, 0, true
-	err := eachRow(source, func(line int, values map[string]string) error {
+	err := forEachRow(source, func(line int, values map[string]string) error {
 		if maps.Copy(all, values); empty {
 			firstLine, empty = line, false
 		}
@@ -55,13 +55,13 @@ func scanColumns(source *rowfile.Reader) (columns, error) {
 	header := slices.Sorted(maps.Keys(all))
 	found := recognizeColumns(header)
 	if !found.hasPosition() {
-		return nil, &LineError{firstLine, fmt.Errorf("no field says where the users are: it has %s; want city, or latitude and longitude", quoted(header))}
+		return nil, &LineError{firstLine, fmt.Errorf("no field says where the users are: it has %s; want city, or latitude and longitude", quoteNames(header))}
 	}
 	return found, nil
 }
 
-// eachRow calls visit with the fields of each row, and stops at the first error.
-func eachRow(source *rowfile.Reader, visit func(line int, values map[string]string) error) error {
+// forEachRow calls visit with the fields of each row, and stops at the first error.
+func forEachRow(source *rowfile.Reader, visit func(line int, values map[string]string) error) error {
 	for {
 		row, err := source.Next()
 		switch {
@@ -72,7 +72,7 @@ func eachRow(source *rowfile.Reader, visit func(line int, values map[string]stri
 		case row.Err != nil:
 			return &LineError{row.Line, fmt.Errorf("%w; correct the line or take it out", row.Err)}
 		}
-		values, err := fields(row.Document)
+		values, err := decodeFields(row.Document)
 		if err != nil {
 			return &LineError{row.Line, err}
 		}
@@ -82,16 +82,16 @@ func eachRow(source *rowfile.Reader, visit func(line int, values map[string]stri
 	}
 }
 
-// add parses a row, except for its number.
+// add parses a row except for its count, which finish parses.
 func (r *reader) add(line int, values map[string]string) error {
 	get := func(kind string) string { return values[r.columns[kind]] }
 	row := textRow{Row: Row{Line: line, ID: get(idColumn), City: get(cityColumn)}, count: get(countColumn)}
 	if isTotal(row.City) || row.City == "" && isTotal(get(countryColumn)) {
 		return nil
 	}
-	r.numbers.observe(row.count)
-	row.Country, _ = r.known.Country(get(countryColumn))
-	switch found, err := r.coordinates(&row, get(latitudeColumn), get(longitudeColumn)); {
+	r.separators.observe(row.count)
+	row.Country, _ = r.gazetteer.Country(get(countryColumn))
+	switch found, err := r.parseCoordinates(&row, get(latitudeColumn), get(longitudeColumn)); {
 	case err != nil:
 		return err
 	case found:
@@ -102,12 +102,12 @@ func (r *reader) add(line int, values map[string]string) error {
 	return nil
 }
 
-// coordinates takes the position from a row's coordinates, if it has any. 0, 0 counts as
+// parseCoordinates takes the position from a row's coordinates, if it has any. 0, 0 counts as
 // unknown, because programs write it as a placeholder.
-func (r *reader) coordinates(row *textRow, latitude, longitude string) (found bool, err error) {
+func (r *reader) parseCoordinates(row *textRow, latitude, longitude string) (found bool, err error) {
 	if latitude == "" && longitude == "" {
 		var ok bool
-		row.Latitude, row.Longitude, ok = pair(row.City)
+		row.Latitude, row.Longitude, ok = parseLatLon(row.City)
 		if ok {
 			row.City = ""
 		}
@@ -116,15 +116,15 @@ func (r *reader) coordinates(row *textRow, latitude, longitude string) (found bo
 	if latitude == "" || longitude == "" {
 		return false, errors.New("the row has only one coordinate: want latitude and longitude, or neither")
 	}
-	if row.Latitude, err = degrees(latitude, 90); err == nil {
-		row.Longitude, err = degrees(longitude, 180)
+	if row.Latitude, err = parseDegrees(latitude, 90); err == nil {
+		row.Longitude, err = parseDegrees(longitude, 180)
 	}
 	return row.Latitude != 0 || row.Longitude != 0, err
 }
 
 // locate looks the place up by its names.
 func (r *reader) locate(row *textRow, region, country string) {
-	city, found := r.known.Find(row.City, region, country)
+	city, found := r.gazetteer.Find(row.City, region, country)
 	switch {
 	case found:
 		row.City, row.Country, row.Latitude, row.Longitude = city.Name, city.Country, city.Latitude, city.Longitude
@@ -136,7 +136,7 @@ func (r *reader) locate(row *textRow, region, country string) {
 	}
 }
 
-// finish reads the numbers.
+// finish parses the counts, now that the decimal separator is known, and fills in the File.
 func (r *reader) finish() error {
 	r.Counted = r.columns[countColumn] != ""
 	var uncounted []int // lines
@@ -148,7 +148,7 @@ func (r *reader) finish() error {
 		}
 		if r.Counted {
 			var err error
-			if row.Count, err = r.numbers.read(row.count); err != nil {
+			if row.Count, err = r.separators.parseCount(row.count); err != nil {
 				return &LineError{row.Line, fmt.Errorf("column %q: %w", r.columns[countColumn], err)}
 			}
 		}
@@ -170,21 +170,21 @@ func (r *reader) finish() error {
 	if len(uncounted) > 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("rows with nothing in the column %q are left out: %d, the first in line %d", r.columns[countColumn], len(uncounted), uncounted[0]))
 	}
-	r.spread()
+	r.distributeCountryUsers()
 	return nil
 }
 
-// spread shares the users of countries between their cities.
-func (r *reader) spread() {
+// distributeCountryUsers divides the users of whom only the country is known among that country's cities.
+func (r *reader) distributeCountryUsers() {
 	for _, country := range slices.Sorted(maps.Keys(r.countryUsers)) {
 		r.ByCountry += r.countryUsers[country]
-		r.known.Distribute(country, r.countryUsers[country], func(city cities.City, count float64) {
+		r.gazetteer.Distribute(country, r.countryUsers[country], func(city cities.City, count float64) {
 			r.Rows = append(r.Rows, Row{City: city.Name, Country: city.Country, Latitude: city.Latitude, Longitude: city.Longitude, Count: count})
 		})
 	}
 }
 
-// isTotal recognizes the last row of a spreadsheet.
+// isTotal reports whether name labels the totals row of a spreadsheet.
 func isTotal(name string) bool {
 	return slices.Contains([]string{"total", "grand total", "totals", "sum", "summe", "gesamt", "gesamtsumme", "insgesamt", "totale", "totaal", "somme", "suma"}, cities.Fold(name))
 }

@@ -38,13 +38,13 @@ type Row struct {
 	Line      int
 	ID        string
 	City      string
-	Country   string // code, empty where the row does not say it
+	Country   string // the country code, or "" if it is unknown
 	Latitude  float64
 	Longitude float64
 	Count     float64
 }
 
-// File is what a file holds.
+// File is the result of Read.
 type File struct {
 	Rows            []Row
 	Counted         bool     // there is a column of numbers; otherwise each row counts one
@@ -56,7 +56,7 @@ type File struct {
 }
 
 // Read reads a file to its end.
-func Read(in rowfile.Input, known *cities.Cities) (*File, error) {
+func Read(in rowfile.Input, gazetteer *cities.Cities) (*File, error) {
 	if in.Stream == nil {
 		in.Stream = io.NewSectionReader(in.At, 0, in.Size)
 	}
@@ -70,23 +70,23 @@ func Read(in rowfile.Input, known *cities.Cities) (*File, error) {
 		return nil, errors.New("the file is empty")
 	}
 	in.Stream, in.At, in.Size = nil, bytes.NewReader(text), int64(len(text))
-	f, err := read(in, rowfile.Options{MaxExpanded: MaxBytes}, known)
+	f, err := read(in, rowfile.Options{MaxExpanded: MaxBytes}, gazetteer)
 	if err != nil && bytes.Contains(text, []byte(`\"`)) { // the command has no flag for quotes that a backslash escapes
-		if escaped, err := read(in, rowfile.Options{MaxExpanded: MaxBytes, Escape: '\\'}, known); err == nil {
+		if escaped, err := read(in, rowfile.Options{MaxExpanded: MaxBytes, Escape: '\\'}, gazetteer); err == nil {
 			return escaped, nil
 		}
 	}
 	return f, err
 }
 
-func read(in rowfile.Input, o rowfile.Options, known *cities.Cities) (*File, error) {
+func read(in rowfile.Input, o rowfile.Options, gazetteer *cities.Cities) (*File, error) {
 	source, columns, err := open(in, o)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = source.Close() }() // it was only read
-	r := reader{File: &File{}, known: known, columns: columns, countryUsers: map[string]float64{}}
-	if err := eachRow(source, r.add); err != nil {
+	r := reader{File: &File{}, gazetteer: gazetteer, columns: columns, countryUsers: map[string]float64{}}
+	if err := forEachRow(source, r.add); err != nil {
 		return nil, err
 	}
 	for _, warning := range source.Warnings() {
@@ -121,14 +121,14 @@ func open(in rowfile.Input, o rowfile.Options) (*rowfile.Reader, columns, error)
 	found := recognizeColumns(names)
 	if !found.hasPosition() {
 		return nil, nil, fmt.Errorf("no column says where the users are: the first line names %s; want a line like city,country,users or latitude,longitude,users above the rows",
-			quoted(names))
+			quoteNames(names))
 	}
 	source, err = rowfile.Open(in, o)
 	return source, found, err
 }
 
-// quoted quotes and joins the first few names.
-func quoted(names []string) string {
+// quoteNames quotes and joins the first few names.
+func quoteNames(names []string) string {
 	const maxListed = 8
 	var out []string
 	for _, name := range names[:min(len(names), maxListed)] {
@@ -140,8 +140,8 @@ func quoted(names []string) string {
 	return strings.Join(out, ", ")
 }
 
-// fields returns the values of a row as strings.
-func fields(document []byte) (map[string]string, error) {
+// decodeFields returns the values of a row as strings.
+func decodeFields(document []byte) (map[string]string, error) {
 	values := map[string]any{}
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber()

@@ -156,7 +156,7 @@ func FuzzRead(f *testing.F) {
 func TestMinusAndHemisphereAgree(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"-33.87 S", "-33.87 W", "33.87 S", "-33.87"} {
-		if got, err := degrees(text, 90); err != nil || got != -33.87 {
+		if got, err := parseDegrees(text, 90); err != nil || got != -33.87 {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}

@@ -77,7 +77,7 @@ func (a Algorithm) parseJWK(data []byte) (any, error) {
 }
 
 func (j *JWK) rsaKey() (any, error) {
-	n, e := integer(j.N), integer(j.E)
+	n, e := bigInt(j.N), bigInt(j.E)
 	if n.BitLen() < minRSABits || n.BitLen() > maxRSABits {
 		return nil, errKeySize
 	}
@@ -88,7 +88,7 @@ func (j *JWK) rsaKey() (any, error) {
 	if j.D == nil {
 		return &public, nil
 	}
-	private := &rsa.PrivateKey{PublicKey: public, D: integer(j.D), Primes: []*big.Int{integer(j.P), integer(j.Q)}}
+	private := &rsa.PrivateKey{PublicKey: public, D: bigInt(j.D), Primes: []*big.Int{bigInt(j.P), bigInt(j.Q)}}
 	private.Precompute()
 	return private, private.Validate()
 }

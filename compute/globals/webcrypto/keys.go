@@ -69,7 +69,8 @@ func (a Algorithm) curve() elliptic.Curve {
 	return elliptic.P256()
 }
 
-// encodeKey checks a parsed or generated key against the algorithm. It passes on the error of the step that made the key.
+// encodeKey checks a parsed or generated key against the algorithm, and encodes it in DER. A non-nil err, from creating the
+// key, is returned as it is.
 func (a Algorithm) encodeKey(key any, err error) (Key, error) {
 	var out Key
 	if err != nil {

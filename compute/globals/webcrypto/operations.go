@@ -103,7 +103,7 @@ func (a Algorithm) Verify(key, data, signature []byte) (bool, error) {
 		return ed25519.Verify(k, data, signature), nil
 	case *ecdsa.PublicKey:
 		size := (k.Params().BitSize + 7) / 8
-		return len(signature) == 2*size && ecdsa.Verify(k, a.Digest(data), integer(signature[:size]), integer(signature[size:])), nil
+		return len(signature) == 2*size && ecdsa.Verify(k, a.Digest(data), bigInt(signature[:size]), bigInt(signature[size:])), nil
 	case *rsa.PublicKey:
 		if a.Name == "RSA-PSS" {
 			return rsa.VerifyPSS(k, a.Hash.id, a.Digest(data), signature, &rsa.PSSOptions{SaltLength: int(a.SaltLength)}) == nil, nil
@@ -113,7 +113,7 @@ func (a Algorithm) Verify(key, data, signature []byte) (bool, error) {
 	return false, errKeyType
 }
 
-func integer(data []byte) *big.Int { return new(big.Int).SetBytes(data) }
+func bigInt(data []byte) *big.Int { return new(big.Int).SetBytes(data) }
 
 const (
 	// maxDeriveBytes bounds the salt, the info and the result of a derivation, whose work is their product.

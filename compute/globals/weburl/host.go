@@ -24,10 +24,10 @@ func parseHost(text string, special bool) (string, bool) {
 		return parseIPv6(text)
 	}
 	if !special {
-		return encode(text, ""), !strings.ContainsAny(text, forbiddenInHost)
+		return percentEncode(text, ""), !strings.ContainsAny(text, forbiddenInHost)
 	}
 	domain, ok := domainToASCII(string(Decode(text)))
-	if !ok || domain == "" || strings.ContainsAny(encode(domain, ""), forbiddenInHost+"%") {
+	if !ok || domain == "" || strings.ContainsAny(percentEncode(domain, ""), forbiddenInHost+"%") {
 		return "", false
 	}
 	labels := strings.Split(strings.TrimSuffix(domain, "."), ".")

@@ -46,7 +46,7 @@ func (u *URL) origin() string {
 
 // Properties returns the properties of JavaScript's class URL.
 func (u *URL) Properties() map[string]string {
-	unlessBare := func(part string) string {
+	dropLoneDelimiter := func(part string) string {
 		if len(part) == 1 {
 			return ""
 		}
@@ -54,7 +54,7 @@ func (u *URL) Properties() map[string]string {
 	}
 	return map[string]string{
 		"href": u.String(), "origin": u.origin(), "protocol": u.scheme + ":", "username": u.username, "password": u.password,
-		"host": u.hostAndPort(), "hostname": u.host, "port": u.port, "pathname": u.pathname(), "search": unlessBare(u.query), "hash": unlessBare(u.fragment),
+		"host": u.hostAndPort(), "hostname": u.host, "port": u.port, "pathname": u.pathname(), "search": dropLoneDelimiter(u.query), "hash": dropLoneDelimiter(u.fragment),
 	}
 }
 
@@ -66,9 +66,9 @@ func (u *URL) Set(property, value string) {
 	case property == "protocol":
 		u.assignScheme(text)
 	case property == "username" && hasServer:
-		u.username = encode(value, userinfoSet)
+		u.username = percentEncode(value, userinfoSet)
 	case property == "password" && hasServer:
-		u.password = encode(value, userinfoSet)
+		u.password = percentEncode(value, userinfoSet)
 	case (property == "host" || property == "hostname") && !u.opaque:
 		u.assignHost(text, property == "host")
 	case property == "port" && value == "":
@@ -80,7 +80,7 @@ func (u *URL) Set(property, value string) {
 	case property == "search":
 		u.setQuery(withDelimiter("?", value))
 	case property == "hash":
-		u.fragment = encode(withDelimiter("#", value), fragmentSet)
+		u.fragment = percentEncode(withDelimiter("#", value), fragmentSet)
 	}
 }
 

@@ -25,7 +25,7 @@ const (
 	userinfoSet = pathSet + `/:;=@[\]|`
 )
 
-func encode(text, set string) string {
+func percentEncode(text, set string) string {
 	const hex = "0123456789ABCDEF"
 	out := make([]byte, 0, len(text))
 	for _, c := range []byte(text) {
@@ -65,6 +65,7 @@ func defaultPort(scheme string) string {
 	return ""
 }
 
+// isSpecial reports whether a scheme is a "special scheme" of the URL Standard, which has its own parsing rules.
 func isSpecial(scheme string) bool { return scheme == "file" || defaultPort(scheme) != "" }
 
 func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
@@ -127,7 +128,7 @@ func Parse(text string, base *URL) *URL {
 	if query != "" {
 		u.setQuery(query)
 	}
-	u.fragment = encode(fragment, fragmentSet)
+	u.fragment = percentEncode(fragment, fragmentSet)
 	return u
 }
 
@@ -140,9 +141,9 @@ func (u *URL) normalizeSlashes(text string) string {
 
 func (u *URL) setQuery(query string) {
 	if isSpecial(u.scheme) {
-		u.query = encode(query, querySet+"'")
+		u.query = percentEncode(query, querySet+"'")
 	} else {
-		u.query = encode(query, querySet)
+		u.query = percentEncode(query, querySet)
 	}
 }
 
@@ -166,7 +167,7 @@ func (u *URL) parseHierarchy(text string, base *URL) bool {
 	case strings.HasPrefix(text, "/"):
 		u.setPath(text)
 	default:
-		u.opaque, u.path = true, []string{encode(text, "")}
+		u.opaque, u.path = true, []string{percentEncode(text, "")}
 	}
 	return true
 }
@@ -198,7 +199,7 @@ func (u *URL) parseAuthority(text string) bool {
 	at := strings.LastIndexByte(authority, '@')
 	if at >= 0 {
 		username, password, _ := strings.Cut(authority[:at], ":")
-		u.username, u.password = encode(username, userinfoSet), encode(password, userinfoSet)
+		u.username, u.password = percentEncode(username, userinfoSet), percentEncode(password, userinfoSet)
 	}
 	host, port := splitPort(authority[at+1:])
 	if host == "" && authority != "" || !u.setHost(host) || len(port) > 1 && !u.setPort(port[1:]) {
@@ -270,7 +271,7 @@ func (u *URL) appendPath(text string) {
 		case u.scheme == "file" && len(u.path) == 0 && isDrive(segment):
 			u.path = append(u.path, segment[:1]+":")
 		case dots != "." && dots != "..":
-			u.path = append(u.path, encode(segment, pathSet))
+			u.path = append(u.path, percentEncode(segment, pathSet))
 		case !more:
 			u.path = append(u.path, "")
 		}

@@ -165,10 +165,10 @@ func readName(text string, known []string) (position, length int) {
 	return 0, 0
 }
 
-var offsetForm = regexp.MustCompile(`^(?:Z|UTC|GMT)?(?:([+-])(\d\d?)(?::?(\d\d))?)?`)
+var offsetRegexp = regexp.MustCompile(`^(?:Z|UTC|GMT)?(?:([+-])(\d\d?)(?::?(\d\d))?)?`)
 
 func readOffset(text string) (minutes, length int) {
-	found := offsetForm.FindStringSubmatch(text)
+	found := offsetRegexp.FindStringSubmatch(text)
 	hours, _ := strconv.Atoi(found[2]) // 0 if it is absent
 	minutes, _ = strconv.Atoi(found[3])
 	if minutes += 60 * hours; found[1] == "-" {

@@ -16,7 +16,7 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	}
 	r := p.newRun(table)
 	r.Counts, r.sequence, r.lastID = old.Counts, old.sequence, old.lastID
-	r.clocks.mark, r.clocks.floor, r.clocks.vouched, r.clocks.began = old.clocks.mark, old.clocks.floor, old.clocks.vouched, old.clocks.began
+	r.clocks.mark, r.clocks.floor, r.clocks.completeUpto, r.clocks.began = old.clocks.mark, old.clocks.floor, old.clocks.completeUpto, old.clocks.began
 	for input, s := range p.Inputs {
 		before := previous.matchInput(s)
 		if before < 0 {
@@ -35,7 +35,7 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 		if i := slices.Index(kept, oldIndex); i >= 0 {
 			r.chains[i].id = from.id
 			r.chains[i].build(r, &p.queries[i])
-			r.chains[i].readMarks(newDecoder(from.appendMarks(nil)))
+			r.chains[i].readWatermarks(newDecoder(from.appendWatermarks(nil)))
 		} else if from.id != 0 {
 			from.drop(table)
 		}
@@ -47,7 +47,7 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 			r.nextFire[i] = old.nextFire[oldIndex]
 		}
 	}
-	r.findDeadline()
+	r.updateDeadline()
 	return r, r.Err()
 }
 
@@ -62,8 +62,8 @@ func (p *Plan) matchInput(next *pipeline.Stream) int {
 	return found
 }
 
-// Lost names the outputs of the stateful queries that lose their state when the next program replaces this one. With nil it names all of them.
-func (p *Plan) Lost(next *Plan) (out []string) {
+// LostStates names the outputs of the stateful queries that lose their state when the next program replaces this one. With nil it names all of them.
+func (p *Plan) LostStates(next *Plan) (out []string) {
 	if next != nil && p.fingerprint == next.fingerprint {
 		return nil
 	}

@@ -30,7 +30,7 @@ func TestChangedProgramsKeepState(t *testing.T) {
 		strings.Replace(streams, "v LONG", "v LONG, w LONG", 1) + sums + strings.Replace(jumps, "8 sec", "9 sec", 1) + parts + totals: "jumps",
 	} {
 		after := compile(t, next)
-		if got := strings.Join(before.Lost(after), " "); got != lost {
+		if got := strings.Join(before.LostStates(after), " "); got != lost {
 			t.Errorf("%s\nloses %q, want %q", next, got, lost)
 		}
 		run, alone := before.New(), before.New()
@@ -117,7 +117,7 @@ func TestQueriesKeepTheirOwnTotals(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		got := feed(after, run, map[string][]int{"s": {1, 9}, "r": {100}})
-		if lost := strings.Join(before.Lost(after), " "); got != c.want || lost != c.lost {
+		if lost := strings.Join(before.LostStates(after), " "); got != c.want || lost != c.lost {
 			t.Errorf("%s: it gives %s and loses %q, want %s and %q", name, got, lost, c.want, c.lost)
 		}
 	}

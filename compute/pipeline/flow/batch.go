@@ -8,17 +8,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// batches collects cells until a part (one key of PARTITION WITH) has had a number of rows, and then releases them in key order,
-// in as many steps as that takes.
+// batches buffers state cells until a part (one key of PARTITION WITH) has received a given number of rows. It then releases
+// them in key order, over as many steps as that takes.
 //
 //	openSpace | part       -> the batch that takes rows
 //	memberSpace | id | key -> a member of a batch
 //	fullSpace: a timer (sequence number, part) for each batch that is being released -> the batch | the key of its next member
 type batches struct {
 	*operatorBase
-	full    state.Timers
-	atOnce  bool // a batch cannot wait for another step
-	release func(b batch, key, cell []byte)
+	full              state.Timers // the full batches that are still being released
+	mustReleaseAtOnce bool         // the release of a batch cannot be spread over several steps
+	release           func(b batch, key, cell []byte)
 }
 
 const (
@@ -61,8 +61,8 @@ func (s *batches) memberKey(b batch, key []byte) []byte {
 	return append(appendOrdered(s.key(memberSpace), b.id), key...)
 }
 
-// countRow counts a row, and releases the batch if that fills it. A batch of ordinary size is released even in a full step, so that
-// the order of rows does not depend on where steps end.
+// countRow counts a row, and releases the batch if that fills it. A batch of ordinary size is released even if the step has
+// reached its size limits, so that the order of rows does not depend on where steps end.
 func (s *batches) countRow(b batch, size int64) {
 	if b.rows++; b.rows < uint64(size) {
 		s.store(b)
@@ -73,13 +73,14 @@ func (s *batches) countRow(b batch, size int64) {
 	released := 0
 	next, done := s.drain(b, nil, func() bool {
 		released++
-		return !s.atOnce && (othersWait || released > maxStepRows || s.r.halfOverflowed())
+		return !s.mustReleaseAtOnce && (othersWait || released > maxStepRows || s.r.halfwayToHardLimit())
 	})
 	if !done {
 		s.postpone(b, next)
 	}
 }
 
+// postpone queues the rest of a full batch, from the member key next on, for advance to release.
 func (s *batches) postpone(b batch, next []byte) {
 	s.full.Insert(int64(s.r.nextSequence()), s.appendPart(nil), append(b.append(nil), next...))
 	s.wake()
@@ -105,7 +106,7 @@ func (s *batches) advance() bool {
 		s.enterPart(part)
 		dec := s.decode(cell)
 		b := dec.batch()
-		next, done := s.drain(b, dec.b, s.r.full)
+		next, done := s.drain(b, dec.b, s.r.stepFull)
 		if !done {
 			s.full.Set(number, part, append(b.append(nil), next...))
 		}
@@ -120,22 +121,22 @@ func (s *batches) deadline() int64 {
 	return never
 }
 
-// batchWindow aggregates consecutive batches of rows. The members of a batch are its groups, by scope.
+// batchWindow aggregates consecutive batches of rows. The members of a batch are its groups, keyed by scope (the encoded group key).
 type batchWindow struct {
 	windowBase
 	batches batches
 }
 
-func newBatch(g windowBase) *batchWindow {
+func newBatchWindow(g windowBase) *batchWindow {
 	o := &batchWindow{windowBase: g}
 	o.batches = batches{operatorBase: &o.operatorBase, full: o.timers(fullSpace), release: func(b batch, scope, cell []byte) {
 		o.emit(scope, o.load(cell), b.start, b.last)
-		o.release(&o.group)
+		o.deleteItems(&o.group)
 	}}
 	return o
 }
 
-func (o *batchWindow) take(_ int, row []value.Value, m eventMeta) {
+func (o *batchWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}

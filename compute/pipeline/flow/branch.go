@@ -13,15 +13,15 @@ import (
 type branchingPattern struct {
 	matches
 	current   uint64          // the sequence number of the current row
-	completed []*partialMatch // by the current row
+	completed []*partialMatch // the matches that the current row has completed
 }
 
 func newBranchingPattern(base operatorBase) *branchingPattern {
 	return &branchingPattern{matches: newMatches(base, 2)}
 }
 
-// branches reports whether matches of a pattern can continue in several ways.
-func branches(p *pipeline.Pattern) bool {
+// isBranching reports whether matches of a pattern can continue in several ways.
+func isBranching(p *pipeline.Pattern) bool {
 	return p != nil && (p.Adjacent || p.Restarts || slices.ContainsFunc(p.Stages, func(s pipeline.Stage) bool { return s.Max > 0 || s.Pair != "" }))
 }
 
@@ -97,28 +97,28 @@ func (c *partialMatch) advance(stages []pipeline.Stage, stage int) bool {
 	return c.stage == len(stages)
 }
 
-// take offers a row of the stream that Stages[port] reads. Later stages see it before earlier ones, and a match takes it once.
-func (o *branchingPattern) take(port int, row []value.Value, m eventMeta) {
+// processRow offers a row of the stream that Stages[port] reads. Later stages see it before earlier ones, and a match takes it once.
+func (o *branchingPattern) processRow(port int, row []value.Value, m eventMeta) {
 	p := o.q.Pattern
 	from := p.Stages[port].From
 	o.current = o.r.nextSequence()
 	begins := true
 	for stage := len(p.Stages) - 1; stage >= 0; stage-- {
 		if p.Stages[stage].From == from && o.offer(stage, row, m) {
-			begins = begins && p.Every && !isFirst(p.Stages, stage)
+			begins = begins && p.Every && !isStartStage(p.Stages, stage)
 		}
 	}
 	expire := func(c *partialMatch) {
-		if o.q.tooLate(c, m.Time) && !o.q.awaits(c, m.Time) {
+		if o.q.tooLate(c, m.Time) && !o.q.awaitsWatermark(c, m.Time) {
 			o.drop(c)
 		}
 	}
-	if begins && o.r.failed == nil && o.canBegin(expire) {
+	if begins && o.r.rowErr == nil && o.canBegin(expire) {
 		o.begin(from, row, m)
 	}
 	if p.Adjacent { // matches that cannot take the row fail
 		list, _ := o.listOf(0, nil, nil, 0)
-		o.each(list, func(c *partialMatch) {
+		o.eachMatch(list, func(c *partialMatch) {
 			if c.latest != o.current {
 				o.drop(c)
 			}
@@ -141,13 +141,13 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 		}
 	}
 	list, _ := o.listOf(0, field, row, s.First)
-	o.each(list, func(c *partialMatch) {
+	o.eachMatch(list, func(c *partialMatch) {
 		before := c.stage
 		if passAbsences(q, c, m.Time, len(stages)-1); c.stage != before {
 			o.store(c)
 		}
 		switch {
-		case c.latest == o.current || o.r.failed != nil || !c.canTake(stages, stage) || q.awaits(c, m.Time):
+		case c.latest == o.current || o.r.rowErr != nil || !c.canTake(stages, stage) || q.awaitsWatermark(c, m.Time):
 		case q.tooLate(c, m.Time):
 			o.drop(c)
 		case c.tooEarly(q.Pattern, m.Time) || s.Absent > 0 && m.Time >= c.Time+s.Absent || !o.extend(c, stage, row, m):
@@ -156,10 +156,10 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 		case !c.advance(stages, stage):
 			taken = true
 			o.store(c)
-		case len(o.completed) == maxReleased:
+		case len(o.completed) == maxReleasedRows:
 			o.r.fail(errTooManyRows)
 		default:
-			taken, o.completed = true, append(o.completed, c.detach())
+			taken, o.completed = true, append(o.completed, c.clone())
 			o.remove(c)
 		}
 	})
@@ -173,7 +173,7 @@ func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value,
 	fields := c.row[s.First : s.First+len(s.From.Fields)]
 	copy(fields, row)
 	c.row[len(c.row)-1] = row[len(row)-1]
-	if test := o.q.stages[stage]; test != nil && !test(o.r.env, c.row) || o.r.failed != nil {
+	if test := o.q.stages[stage]; test != nil && !test(o.r.env, c.row) || o.r.rowErr != nil {
 		return false
 	}
 	if s.Absent > 0 || s.Never {
@@ -198,16 +198,16 @@ func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value,
 // begin begins a match with a row, if it fits a stage that can be the first one.
 func (o *branchingPattern) begin(from *pipeline.Stream, row []value.Value, m eventMeta) {
 	stages := o.q.Pattern.Stages
-	for stage := 0; stage < len(stages) && isFirst(stages, stage); stage++ {
-		c := o.blank(m)
+	for stage := 0; stage < len(stages) && isStartStage(stages, stage); stage++ {
+		c := o.emptyMatch(m)
 		if stages[stage].From != from || stages[stage].Never || !o.extend(&c, stage, row, m) {
 			continue
 		}
 		if c.advance(stages, stage) {
 			o.setBegun(nil)
-			o.completed = append(o.completed, c.detach())
+			o.completed = append(o.completed, c.clone())
 		} else if list, ok := o.listOf(0, o.q.common, c.row, 0); ok || !slices.ContainsFunc(stages[1:], needsRow) { // otherwise it would wait forever
-			o.enlist(&c, list)
+			o.addToList(&c, list)
 			o.store(&c)
 		}
 		return
@@ -219,7 +219,7 @@ func (o *branchingPattern) store(c *partialMatch) {
 	stages := o.q.Pattern.Stages
 	queue, due := 0, o.timeout(c)
 	for stage := c.stage; stage < len(stages); stage++ {
-		if end := plus(c.Time, stages[stage].Absent); stages[stage].Absent > 0 && end < due && c.canTake(stages, stage) {
+		if end := saturatingAdd(c.Time, stages[stage].Absent); stages[stage].Absent > 0 && end < due && c.canTake(stages, stage) {
 			queue, due = 1, end
 		}
 	}
@@ -236,12 +236,12 @@ func (o *branchingPattern) finish(c *partialMatch) {
 	if o.q.Pattern.Restarts {
 		o.allowRestart()
 	}
-	o.complete(c)
+	o.emitMatch(c)
 }
 
 // advance drops the matches that are too old, and advances those whose NOT ... FOR period has ended without a matching row.
 func (o *branchingPattern) advance() bool {
-	return o.fire(func(c *partialMatch) {
+	return o.fireTimers(func(c *partialMatch) {
 		switch {
 		case c.queue == 0:
 			o.drop(c)
@@ -254,16 +254,16 @@ func (o *branchingPattern) advance() bool {
 	})
 }
 
-// isFirst reports whether a match can begin with a row of a stage.
-func isFirst(stages []pipeline.Stage, stage int) bool {
+// isStartStage reports whether a match can begin with a row of a stage.
+func isStartStage(stages []pipeline.Stage, stage int) bool {
 	return stage == 0 || stage == 1 && stages[0].Pair != ""
 }
 
 // needsRow reports whether a stage is neither negated nor optional.
 func needsRow(s pipeline.Stage) bool { return s.Absent == 0 && !s.Never && (s.Max == 0 || s.Min > 0) }
 
-// awaits reports whether a match that ends with NOT ... FOR has outlasted that period by the given time, and only waits for the watermark to confirm it.
-func (q *query) awaits(c *partialMatch, at int64) bool {
+// awaitsWatermark reports whether a match that ends with NOT ... FOR has outlasted that period by the given time, and only waits for the watermark to confirm it.
+func (q *query) awaitsWatermark(c *partialMatch, at int64) bool {
 	last := len(q.Pattern.Stages) - 1
 	absent := q.Pattern.Stages[last].Absent
 	return absent > 0 && c.Time+absent <= at && c.canTake(q.Pattern.Stages, last) && !q.tooLate(c, c.Time+absent)

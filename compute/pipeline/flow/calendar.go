@@ -37,7 +37,7 @@ func (c *calendar) boundsKey(end int64) []byte {
 	return state.AppendTime(c.appendPart(c.key(boundsSpace)), end)
 }
 
-// start returns the start of the current part's window with an end.
+// start returns the start of the window that ends at end, for the current key of PARTITION WITH.
 func (c *calendar) start(end int64) (start int64, found bool) {
 	cell, found := c.table.Get(c.boundsKey(end))
 	start, _ = binary.Varint(cell)
@@ -86,7 +86,7 @@ func (c *calendar) open(at, start, end int64) int64 {
 	case found:
 	case at < closed:
 		return math.MinInt64
-	case end > c.mark && c.r.hasRoom(len(c.boundsKey(end))):
+	case end > c.watermark && c.r.hasRoom(len(c.boundsKey(end))):
 		c.record(max(start, closed), end)
 	}
 	return end
@@ -94,11 +94,11 @@ func (c *calendar) open(at, start, end int64) int64 {
 
 // advance forgets the windows that ended before the current period. One that ended within it still bounds the next one.
 func (c *calendar) advance() bool {
-	if start, _ := c.q.period(c.mark); start <= c.mark {
+	if start, _ := c.q.period(c.watermark); start <= c.watermark {
 		c.closeUpto(start)
 	}
 	return c.expiry.Fire(c.closedUpto(), func(end int64, part, _ []byte) bool {
-		if c.r.full() {
+		if c.r.stepFull() {
 			return false
 		}
 		c.enterPart(part)

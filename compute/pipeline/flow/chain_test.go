@@ -28,8 +28,8 @@ INSERT INTO out SELECT count() AS n FROM between WINDOW TUMBLING_TIME(1 sec);`)
 				t.Fatal("the state is refused")
 			}
 		}
-		if !slices.Equal(rows, []string{c.want}) || run.Late != 0 || run.Wait() != 0 {
-			t.Errorf("%s: %q, %d late, waits %d", c.first, rows, run.Late, run.Wait())
+		if !slices.Equal(rows, []string{c.want}) || run.Late != 0 || run.MillisUntilDue() != 0 {
+			t.Errorf("%s: %q, %d late, waits %d", c.first, rows, run.Late, run.MillisUntilDue())
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 func TestClauseExamples(t *testing.T) {
 	t.Parallel()
 	for _, c := range pipeline.Clauses() {
-		plan := compile(t, "@App:lateness('0 ms') "+pipeline.Streams+c.Example)
+		plan := compile(t, "@App:lateness('0 ms') "+pipeline.ExamplePrelude+c.Example)
 		var events []flow.Event
 		for _, line := range c.Events {
 			at, rest, _ := strings.Cut(line, " ")
@@ -93,7 +93,7 @@ func parsed(t *testing.T, text string) value.Value {
 // FuzzPrograms runs every program that parses, with some rows for each stream. Nothing may panic, and each stored state must load again.
 func FuzzPrograms(f *testing.F) {
 	for _, c := range pipeline.Clauses() {
-		f.Add("@App:lateness('0 ms') " + pipeline.Streams + c.Example)
+		f.Add("@App:lateness('0 ms') " + pipeline.ExamplePrelude + c.Example)
 	}
 	f.Add(`CREATE STREAM s (k STRING, v LONG); INSERT INTO o SELECT a.k AS k, b.v AS v FROM EVERY (a=s) -> NOT s[k == a.k] FOR 1 sec -> b=s WITHIN 5 sec;`)
 	f.Fuzz(func(t *testing.T, text string) {

@@ -28,16 +28,16 @@ type clocks struct {
 	lateness  int64 // see pipeline.Program
 	idleAfter int64 // pipeline.Program.Idle
 
-	list    []sourceClock
-	vouched int64 // the highest Step.Upto; it is the event time of origins that have no clock
-	began   int64 // the first Step.Upto since an input was added; 0 before it
-	mark    int64 // the watermark of all inputs together, which never falls
-	floor   int64 // the watermark of the version 1 state from which the run continues; no query is behind it
+	list         []sourceClock
+	completeUpto int64 // the highest Step.Upto, up to which the input is known to be complete; it is the event time of origins that have no clock
+	began        int64 // the first Step.Upto since an input was added; 0 before it
+	mark         int64 // the watermark of all inputs together, which never falls
+	floor        int64 // the watermark of the version 1 state from which the run continues; no query is behind it
 
 	// These are not stored.
 	awaited   []Source // the sources that have unread messages and no clock yet
 	triggered int64    // the time up to which the triggers have fired
-	moved     bool     // not all operators know the current time
+	changed   bool     // the clocks have changed since the operators last got their watermarks
 }
 
 // sourceClock is the event time of a source.
@@ -49,7 +49,7 @@ type sourceClock struct {
 }
 
 func newClocks(p *pipeline.Program) clocks {
-	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.Idle, vouched: unset, mark: unset, floor: unset, triggered: unset}
+	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.Idle, completeUpto: unset, mark: unset, floor: unset, triggered: unset}
 }
 
 func (c *clocks) find(s Source) *sourceClock {
@@ -61,9 +61,9 @@ func (c *clocks) find(s Source) *sourceClock {
 	return nil
 }
 
-// await lets the sources of unread messages hold back the watermark. They get no clock yet, because those messages may give no row.
-func (c *clocks) await(unread []Source, events []Event) {
-	c.awaited, c.moved = c.awaited[:0], true
+// holdForUnread makes the sources of unread messages hold back the watermark. They get no clock yet, because those messages may produce no row.
+func (c *clocks) holdForUnread(unread []Source, events []Event) {
+	c.awaited, c.changed = c.awaited[:0], true
 	add := func(s Source) {
 		if c.find(s) == nil && !slices.Contains(c.awaited, s) {
 			c.awaited = append(c.awaited, s)
@@ -85,17 +85,17 @@ func (c *clocks) observe(s Source, published, at int64) {
 	at = min(at, published)
 	switch o := c.find(s); {
 	case o == nil:
-		c.list, c.moved = append(c.list, sourceClock{Source: s, published: published, eventTime: at}), true
+		c.list, c.changed = append(c.list, sourceClock{Source: s, published: published, eventTime: at}), true
 		c.awaited = slices.DeleteFunc(c.awaited, func(other Source) bool { return other == s })
 	case at != unset:
-		c.moved = c.moved || at > o.eventTime
+		c.changed = c.changed || at > o.eventTime
 		o.published, o.eventTime, o.idle = max(o.published, published), max(min(o.eventTime, o.published), at), false // a stored clock may be ahead
 	}
 }
 
 // advanceIdle advances the clocks, given that only the unread sources have published further events up to the time upto.
 func (c *clocks) advanceIdle(upto int64, unread []Source) {
-	if c.await(unread, nil); upto == 0 {
+	if c.holdForUnread(unread, nil); upto == 0 {
 		return
 	}
 	for i := range c.list {
@@ -108,19 +108,19 @@ func (c *clocks) advanceIdle(upto int64, unread []Source) {
 		}
 		o.eventTime, o.published, o.idle = min(o.eventTime, o.published)+upto-o.published, upto, true
 	}
-	c.vouched, c.began = max(c.vouched, upto), cmp.Or(c.began, upto)
+	c.completeUpto, c.began = max(c.completeUpto, upto), cmp.Or(c.began, upto)
 }
 
-// sinceBeginning returns for how long an input without events counts as silent.
-func (c *clocks) sinceBeginning() int64 {
+// initialSilence returns how long an input that has never had an event has been silent, in milliseconds.
+func (c *clocks) initialSilence() int64 {
 	if c.began == 0 {
 		return 0
 	}
-	return plus(c.vouched, -c.began)
+	return saturatingAdd(c.completeUpto, -c.began)
 }
 
-func (c *clocks) isIdle(already bool, silence int64) bool {
-	return c.idleAfter != pipeline.NeverIdle && (already || c.idleAfter == 0 || silence >= c.idleAfter)
+func (c *clocks) isIdle(wasIdle bool, silence int64) bool {
+	return c.idleAfter != pipeline.NeverIdle && (wasIdle || c.idleAfter == 0 || silence >= c.idleAfter)
 }
 
 // retire drops the clocks of closed origins, which will never publish again, once all their messages are read.
@@ -152,10 +152,10 @@ func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
 		}
 	}
 	switch {
-	case at == never && !c.isIdle(false, c.sinceBeginning()):
+	case at == never && !c.isIdle(false, c.initialSilence()):
 		return unset, 0
-	case at != never && !c.oneOrigin && c.vouched <= at:
-		return c.vouched, 0
+	case at != never && !c.oneOrigin && c.completeUpto <= at:
+		return c.completeUpto, 0
 	}
 	return at, slowest
 }
@@ -168,9 +168,9 @@ func (c *clocks) slowest(of upstream) int64 {
 		earliest = min(earliest, at)
 	}
 	if of.triggers {
-		earliest = min(earliest, max(c.triggered, c.vouched))
+		earliest = min(earliest, max(c.triggered, c.completeUpto))
 		if !c.oneOrigin && len(of.inputs) > 0 { // an origin that is cut off may have the first event
-			earliest = min(earliest, c.vouched)
+			earliest = min(earliest, c.completeUpto)
 		}
 	}
 	if earliest == never {
@@ -179,21 +179,24 @@ func (c *clocks) slowest(of upstream) int64 {
 	return earliest
 }
 
-// watermark is the time before which no event of some inputs is expected any more. It falls when a new source has older events; that of an operator does not.
-func (c *clocks) watermark(of upstream) int64 { return max(c.floor, plus(c.slowest(of), -c.lateness)) }
+// watermark returns the time before which no more events are expected from the given inputs. Unlike an operator's watermark, it
+// can fall, when a new source has older events.
+func (c *clocks) watermark(of upstream) int64 {
+	return max(c.floor, saturatingAdd(c.slowest(of), -c.lateness))
+}
 
 // HeldBy returns the source whose clock is the slowest in a header or version 1 state of this program. Its Origin is 0 if the input waits for
 // its first event, or for Step.Upto to advance.
 func (p *Plan) HeldBy(stored []byte) (slowest Source, ok bool) {
-	c, dec, earliest := newClocks(p.Program), afterFingerprint(stored), int64(never)
+	c, dec, earliest := newClocks(p.Program), decoderAfterFingerprint(stored), int64(never)
 	dec.counts()
 	if c.read(dec, len(p.Inputs)); IsHeader(stored) {
-		c.readRest(dec)
+		c.readVersion2Fields(dec)
 	}
 	for input := range p.Inputs {
 		if at, origin := c.inputTime(input); at < earliest {
 			earliest, slowest = at, Source{input, origin}
 		}
 	}
-	return slowest, earliest != never && !*dec.failed && p.hasWritten(stored)
+	return slowest, earliest != never && !*dec.failed && p.matchesFingerprint(stored)
 }

@@ -6,11 +6,12 @@ func (r *Run) countLate() {
 	r.eventLate = true
 }
 
-// advance passes the watermark to the operators, each after those whose rows it reads. It returns false if the step became full first.
-// The next step then finishes that work before the clocks move again, so that the size of steps does not show in the results.
+// advance passes the watermark to the operators, upstream ones first. It returns false if the step reached its size limits
+// first. The next step then finishes that work before the clocks move again, so that the results do not depend on the size of
+// steps.
 func (r *Run) advance() (done bool) {
 	c := &r.clocks
-	if !c.moved && !r.woken {
+	if !c.changed && !r.woken {
 		return true
 	}
 	c.mark = max(c.mark, c.watermark(r.plan.allInputs))
@@ -20,12 +21,12 @@ func (r *Run) advance() (done bool) {
 			mark = c.watermark(r.plan.queries[i].upstream)
 		}
 		for _, op := range r.chains[i].all {
-			if op.base().raise(mark); !catchUp(op) {
+			if op.base().raiseWatermark(mark); !catchUp(op) {
 				return false
 			}
 		}
 	}
-	c.moved, r.woken = false, false
+	c.changed, r.woken = false, false
 	return true
 }
 
@@ -36,8 +37,8 @@ func catchUp(op operator) (done bool) {
 	return !o.pending
 }
 
-// findDeadline computes r.untilDue in advance, because Wait is called between steps, when the state table cannot be read.
-func (r *Run) findDeadline() {
+// updateDeadline computes r.untilDue in advance, because MillisUntilDue is called between steps, when the state table cannot be read.
+func (r *Run) updateDeadline() {
 	r.untilDue = never
 	if _, found := droppedRanges(r.table).Next(); found {
 		r.untilDue = 1
@@ -53,15 +54,15 @@ func (r *Run) findDeadline() {
 			case op.base().pending || now == unset:
 				r.untilDue = 1
 			default:
-				const longest = 1 << 40 // callers convert the result to nanoseconds
-				r.untilDue = min(r.untilDue, longest, max(1, plus(plus(at, -now), op.base().lag+r.clocks.lateness)))
+				const maxWaitMillis = 1 << 40 // callers convert the result to nanoseconds
+				r.untilDue = min(r.untilDue, maxWaitMillis, max(1, saturatingAdd(saturatingAdd(at, -now), op.base().lag+r.clocks.lateness)))
 			}
 		}
 	}
 }
 
-// Wait returns how many milliseconds the input has to be idle until a window closes or a trigger fires, or 0 when nothing is pending.
-func (r *Run) Wait() int64 {
+// MillisUntilDue returns how many milliseconds the input has to be idle until a window closes or a trigger fires, or 0 when nothing is pending.
+func (r *Run) MillisUntilDue() int64 {
 	if wait := untilTrigger(r); r.untilDue == never || wait != 0 && wait < r.untilDue {
 		return wait
 	}

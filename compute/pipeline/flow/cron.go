@@ -1,10 +1,10 @@
 package flow
 
-// cronPeriods finds the periods of a window that a schedule ends. It remembers the last two, because a search takes long, and rows out of order
-// alternate between neighbours.
+// cronPeriods finds the periods of a CRON window. It caches the last two, because a search is slow, and out-of-order rows
+// alternate between adjacent periods.
 type cronPeriods [2]struct{ start, end int64 }
 
-// period is query.period for all tumbling windows. For a time outside the schedule, the result is empty.
+// period extends query.period to CRON windows. For a time outside the schedule, it returns an empty period.
 func (c *cronPeriods) period(q *query, at int64) (start, end int64) {
 	const (
 		longestGap = 1 << 41 // some 70 years

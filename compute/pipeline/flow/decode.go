@@ -36,7 +36,7 @@ func eventTime(v value.Value, fallback int64) (int64, error) {
 	return at.UnixMilli(), nil
 }
 
-// decodeFields fills the fields of a row. The removal of a document has no row, nor has a topic that the stream does not want.
+// decodeFields fills the fields of a row. hasRow is false for the removal of a document, and for a topic that does not match the source's filter.
 func (e *Event) decodeFields(input *pipeline.Stream, row []value.Value) (hasRow bool, err error) {
 	if input.Topic != nil && !input.Topic.Match(e.Topic, row) {
 		return false, nil

@@ -43,7 +43,7 @@ func removeDropped(r *Run) (done bool) {
 	return ranges.Fire(deletePhase, func(phase int64, prefix, resumeAt []byte) bool {
 		from, to, finished := slices.Concat(prefix, resumeAt), state.PrefixEnd(prefix), true
 		r.table.Scan(from, to, func(key, cell []byte) bool {
-			if r.full() {
+			if r.stepFull() {
 				to, finished = bytes.Clone(key), false
 				return false
 			}

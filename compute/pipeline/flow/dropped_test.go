@@ -34,10 +34,10 @@ func TestADroppedQueryIsDeletedInSteps(t *testing.T) {
 		t.Errorf("one step scans %d cells, and leaves more: %t", c.store.scanned, out.More)
 	}
 	c.commit()
-	if c.reopen(); c.store.Len() < groups/2 || c.Wait() == 0 {
-		t.Errorf("%d cells are left, and the next step is due in %d ms", c.store.Len(), c.Wait())
+	if c.reopen(); c.store.Len() < groups/2 || c.MillisUntilDue() == 0 {
+		t.Errorf("%d cells are left, and the next step is due in %d ms", c.store.Len(), c.MillisUntilDue())
 	}
-	if c.do(0); c.store.Len() > 0 || c.table.Bytes() != 0 || c.Wait() != 0 {
+	if c.do(0); c.store.Len() > 0 || c.table.Bytes() != 0 || c.MillisUntilDue() != 0 {
 		t.Errorf("%d cells with %d bytes are left", c.store.Len(), c.table.Bytes())
 	}
 }

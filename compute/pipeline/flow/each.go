@@ -2,9 +2,9 @@ package flow
 
 import "github.com/selvedge-db/selvedge/value"
 
-// eachElement produces one row for each element of a list, or for each member of an object.
-func eachElement(r *Run, number int, row []value.Value, m eventMeta) {
-	q := &r.plan.queries[number]
+// unnest produces one row for each element of a list, or for each member of an object.
+func unnest(r *Run, queryIndex int, row []value.Value, m eventMeta) {
+	q := &r.plan.queries[queryIndex]
 	fields := len(q.Each.Stream.Fields)
 	joined := make([]value.Value, len(q.From.Row))
 	copy(joined, row[:fields])
@@ -12,10 +12,10 @@ func eachElement(r *Run, number int, row []value.Value, m eventMeta) {
 	source := q.key(r.env, joined)
 	for i, item := range source.Items() {
 		joined[fields], joined[fields+1] = value.Int(int64(i)), item
-		r.filterRow(number, joined, m)
+		r.filterRow(queryIndex, joined, m)
 	}
 	for _, member := range source.Members() {
 		joined[fields], joined[fields+1] = value.String(member.Name), member.Value
-		r.filterRow(number, joined, m)
+		r.filterRow(queryIndex, joined, m)
 	}
 }

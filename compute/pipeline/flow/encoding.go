@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In values, numbers are varints and texts follow their length. In keys, numbers sort by size, and JSON ends with a zero byte, which it never contains.
+// In the values of the state table, numbers are varints and strings are length-prefixed. In keys, numbers have an
+// order-preserving encoding, and JSON is terminated by a zero byte, which it never contains.
 
 // appendOrdered appends a number to a key: its length, and its significant bytes.
 func appendOrdered(key []byte, n uint64) []byte {
@@ -22,7 +23,8 @@ func appendOrdered(key []byte, n uint64) []byte {
 	return key
 }
 
-// appendKey appends the JSON by which a query tells values apart. In language 1, whose stored keys are as they were written, 7.0 differs from 7.
+// appendKey appends the JSON form under which a query groups or joins a value. Language 2 normalizes numbers. Language 1 keeps
+// them as they were written, so 7.0 differs from 7.
 func (q *query) appendKey(key []byte, v value.Value) []byte {
 	written := value.AppendJSON(key, v)
 	if !q.language2 || v.Kind() == value.KindString || !bytes.ContainsAny(written[len(key):], ".eE-") {
@@ -31,7 +33,7 @@ func (q *query) appendKey(key []byte, v value.Value) []byte {
 	return value.AppendJSON(written[:len(key)], normalized(v))
 }
 
-// normalized gives equal numbers the same digits.
+// normalized rewrites the numbers in v so that equal ones have the same JSON text.
 func normalized(v value.Value) value.Value {
 	switch n, whole := v.Whole(); {
 	case whole && n.Negative():

@@ -17,7 +17,7 @@ type eventTimePlan struct {
 	reorders  bool // its first operator takes rows in the order of their times
 }
 
-// upstream says from where rows reach a query, directly or through other queries. Their clocks make its watermark.
+// upstream lists the inputs and triggers whose rows reach a query, directly or through other queries. Their clocks determine its watermark.
 type upstream struct {
 	inputs   []int // in Plan.Inputs
 	triggers bool
@@ -35,18 +35,18 @@ var errNothingProvisional = errors.New("@App:provisional needs a tumbling or hop
 func (p *Plan) planEventTime() error {
 	for i, readers := range p.inputReaders {
 		p.allInputs.inputs = append(p.allInputs.inputs, i)
-		p.connect(readers, upstream{inputs: []int{i}})
+		p.addUpstream(readers, upstream{inputs: []int{i}})
 	}
 	for _, t := range p.triggers {
-		p.connect(t.readers, upstream{triggers: true})
+		p.addUpstream(t.readers, upstream{triggers: true})
 	}
 	previews := false
 	for i := range p.queries { // those that write a stream precede those that read it
 		q := &p.queries[i]
 		q.language2, q.rowID = p.Program.Language == 2, appendOrdered([]byte{computedRow}, uint64(i))
-		p.connect(q.next, q.upstream)
+		p.addUpstream(q.downstream, q.upstream)
 		for _, readers := range q.ports {
-			p.connect(readers[0].faults, q.upstream)
+			p.addUpstream(readers[0].faults, q.upstream)
 		}
 		previews = previews || q.canPreview()
 	}
@@ -56,8 +56,8 @@ func (p *Plan) planEventTime() error {
 	return nil
 }
 
-// connect records that the readers of a stream get rows from upstream.
-func (p *Plan) connect(readers []streamReader, from upstream) {
+// addUpstream records that the readers of a stream get rows from upstream.
+func (p *Plan) addUpstream(readers []streamReader, from upstream) {
 	for len(readers) > 0 {
 		q, n := &p.queries[readers[0].query], 1
 		for n < len(readers) && readers[n].query == q.number {
@@ -73,9 +73,9 @@ func (p *Plan) connect(readers []streamReader, from upstream) {
 
 // demand is what downstream operators require of the rows of a stream.
 type demand struct {
-	ordered bool // a result depends on their order
-	final   bool // they reach a window, pattern, join or output rate, whose results must not depend on arrival
-	prompt  bool // they leave the program without passing any of those
+	ordered       bool // a result depends on their order
+	deterministic bool // they reach a window, pattern, join or output rate, whose results must not depend on arrival
+	immediate     bool // they leave the program without passing any of those
 }
 
 // planReordering decides which queries have a reorder buffer. All operators keep their rows in order, so one buffer for each query is enough.
@@ -86,36 +86,36 @@ func (p *Plan) planReordering() {
 		if !q.language2 {
 			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // such a pattern waits for the watermark anyway
 		} else {
-			after := demand{prompt: q.Into.Output}
-			for _, reader := range q.next {
+			after := demand{immediate: q.Into.Output}
+			for _, reader := range q.downstream {
 				d := demands[reader.query]
-				after = demand{after.ordered || d.ordered, after.final || d.final, after.prompt || d.prompt}
+				after = demand{after.ordered || d.ordered, after.deterministic || d.deterministic, after.immediate || d.immediate}
 			}
-			demands[i], q.reorders = q.demand(after)
+			demands[i], q.reorders = q.inputDemand(after)
 		}
 		q.identity.role += q.eventTimeRole()
 	}
 }
 
-// demand returns what a query of language 2 requires of its input, given the demand on its results. It goes through the operators backwards.
-func (q *query) demand(after demand) (d demand, reorders bool) {
-	if d = after; q.Rate != nil {
-		d, reorders = demand{ordered: true, final: true}, true
+// inputDemand returns what a query of language 2 requires of its input, given the demand on its results. It goes through the operators backwards.
+func (q *query) inputDemand(downstream demand) (d demand, reorders bool) {
+	if d = downstream; q.Rate != nil {
+		d, reorders = demand{ordered: true, deterministic: true}, true
 	}
 	switch w := q.Window; {
 	case w == nil:
 	case w.Kind == pipeline.Running && !q.Ordered:
-		reorders = d.final && !d.prompt
+		reorders = d.deterministic && !d.immediate
 		d.ordered = reorders
 	case w.Kind == pipeline.Tumbling || w.Kind == pipeline.Hopping || w.Kind == pipeline.Session:
 		reorders = q.hasAggregate("collect")
-		d = demand{ordered: reorders || q.hasAggregate("first") || q.hasAggregate("last"), final: true}
+		d = demand{ordered: reorders || q.hasAggregate("first") || q.hasAggregate("last"), deterministic: true}
 	default:
-		d, reorders = demand{ordered: true, final: true}, true
+		d, reorders = demand{ordered: true, deterministic: true}, true
 	}
 	if j := q.StreamJoin; j != nil || q.Pattern != nil {
 		reorders = j == nil || d.ordered || j.Sides[0].Kind == pipeline.LastRows || j.Sides[1].Kind == pipeline.LastRows
-		d = demand{ordered: reorders, final: true}
+		d = demand{ordered: reorders, deterministic: true}
 	}
 	return d, reorders
 }
@@ -126,8 +126,8 @@ func (q *query) hasAggregate(kind string) bool {
 
 // eventTimeRole returns what the eventTimePlan adds to identity.role. It is empty for all programs that older releases could run.
 func (q *query) eventTimeRole() (role string) {
-	selects := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
-	if q.language2 && (q.reorders || q.StreamJoin != nil || selects || q.HasFractionalKeys()) { // other states mean the same in both languages
+	usesFirstOrLast := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
+	if q.language2 && (q.reorders || q.StreamJoin != nil || usesFirstOrLast || q.HasFractionalKeys()) { // other states mean the same in both languages
 		role = "\nlanguage 2"
 	}
 	if q.reorders && q.Pattern == nil && q.StreamJoin == nil { // the others have their fields in the role already

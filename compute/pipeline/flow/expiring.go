@@ -9,15 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// expiringWindow is a sliding window in which it matters when each row leaves: one that emits expired events, has a unique key, or counts the rows of all
-// groups together. The frame of a group is its whole list. Each row also has an entry that says when it leaves.
+// expiringWindow is a sliding window that tracks when each row leaves, because it emits expired events, has a unique key, or
+// counts the rows of all groups together. The frame of a group (see frames) is its whole list of rows. Each row also has an
+// entry that says when it leaves.
 //
 // A window of time handles arrivals and departures in the order of their times, as the watermark passes them:
 //
 //	expirySpace: a timer (time, departure | id of the row) -> entry
 //	             a timer (time, arrival | sequence number) -> entry without an id | time, depth | arguments
 //
-// A window with a length has a queue for each part if it is shared, and otherwise for each group:
+// A count-based window has a queue for each part (key of PARTITION WITH) if it is shared, and otherwise for each group:
 //
 //	lengthSpace | queue            -> its rows, a lower bound of their positions, the next position
 //	lengthSpace | queue | position -> entry
@@ -30,7 +31,7 @@ type expiringWindow struct {
 
 const (
 	uniqueSpace = 'u'
-	// Of the timers of one time, departures come first.
+	// Among timers with the same time, departures sort first.
 	departure = 0
 	arrival   = 1
 )
@@ -53,13 +54,13 @@ func tracksDepartures(w *pipeline.Window) bool {
 }
 
 func newExpiringWindow(g windowBase) *expiringWindow {
-	if !g.q.timeless() {
+	if !g.q.ignoresTime() {
 		g.interval = 1
 	}
 	return &expiringWindow{frames{windowBase: g}, g.timers(expirySpace)}
 }
 
-func (o *expiringWindow) take(_ int, row []value.Value, m eventMeta) {
+func (o *expiringWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	var e windowEntry
 	if o.q.unique != nil {
 		e.unique = o.q.appendKey(o.appendPart(nil), o.q.unique(o.r.env, row))
@@ -68,14 +69,14 @@ func (o *expiringWindow) take(_ int, row []value.Value, m eventMeta) {
 		return
 	}
 	switch e.scope = bytes.Clone(o.scope); {
-	case m.Time < o.mark:
+	case m.Time < o.watermark:
 		o.r.countLate()
 	case !o.encodeRow():
-	case o.q.timeless():
+	case o.q.ignoresTime():
 		o.arrive(e, m)
 	default:
 		o.cell = append(appendMeta(e.append(o.cell[:0]), m), o.encoded...)
-		if o.timeline.Insert(m.Time, appendOrdered([]byte{arrival}, o.r.nextSequence()), o.cell); m.Time == o.mark {
+		if o.timeline.Insert(m.Time, appendOrdered([]byte{arrival}, o.r.nextSequence()), o.cell); m.Time == o.watermark {
 			o.wake()
 		}
 	}
@@ -85,7 +86,7 @@ func (o *expiringWindow) uniqueKey(e windowEntry) []byte {
 	return append(o.key(uniqueSpace), e.unique...)
 }
 
-// arrive adds the row whose arguments are encoded, after the rows that it displaces have left.
+// arrive removes the rows that the current row displaces, and then adds it. Its arguments must be in o.encoded.
 func (o *expiringWindow) arrive(e windowEntry, m eventMeta) {
 	if len(e.unique) > 0 {
 		if entryKey, found := o.table.Get(o.uniqueKey(e)); found {
@@ -93,17 +94,17 @@ func (o *expiringWindow) arrive(e windowEntry, m eventMeta) {
 		}
 	}
 	var entryKey []byte
-	if o.q.timeless() {
+	if o.q.ignoresTime() {
 		entryKey = o.enqueue(e.scope, m)
 	}
 	o.scope = append(o.scope[:0], e.scope...)
 	o.open()
 	o.push(m)
 	o.store()
-	if e.id = o.last; o.q.timeless() {
+	if e.id = o.last; o.q.ignoresTime() {
 		o.table.Insert(entryKey, e.append(o.cell[:0]))
 	} else {
-		at, timer := plus(m.Time, o.q.Window.Size), appendOrdered([]byte{departure}, e.id)
+		at, timer := saturatingAdd(m.Time, o.q.Window.Size), appendOrdered([]byte{departure}, e.id)
 		o.timeline.Insert(at, timer, e.append(o.cell[:0]))
 		entryKey = slices.Concat(state.AppendTime(o.key(expirySpace), at), timer)
 	}
@@ -115,7 +116,7 @@ func (o *expiringWindow) arrive(e windowEntry, m eventMeta) {
 	}
 }
 
-// rowQueue is the order of the rows in a window with a length.
+// rowQueue keeps the rows of a count-based window in arrival order.
 type rowQueue struct {
 	key                []byte
 	rows, lowest, next uint64
@@ -169,7 +170,7 @@ func (o *expiringWindow) displace(entryKey []byte, m eventMeta) {
 	cell, _ := o.table.Get(entryKey)
 	dec := o.decode(cell)
 	e := dec.windowEntry()
-	if o.table.Delete(entryKey); o.q.timeless() {
+	if o.table.Delete(entryKey); o.q.ignoresTime() {
 		q := o.queueOf(e.scope)
 		q.rows--
 		o.putQueue(q)
@@ -185,7 +186,7 @@ func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 	o.scope = append(o.scope[:0], e.scope...)
 	o.open()
 	x := o.row(e.id)
-	o.leave(x, 0)
+	o.retractRow(x, 0)
 	o.unlink(x)
 	if o.store(); o.q.Window.Events != pipeline.CurrentEvents {
 		m.Depth = max(m.Depth, x.Depth)
@@ -194,8 +195,8 @@ func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 }
 
 func (o *expiringWindow) advance() bool {
-	return o.timeline.Fire(o.mark, func(at int64, _, cell []byte) bool {
-		if o.r.full() {
+	return o.timeline.Fire(o.watermark, func(at int64, _, cell []byte) bool {
+		if o.r.stepFull() {
 			return false
 		}
 		dec := o.decode(cell)

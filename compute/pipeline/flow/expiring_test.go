@@ -103,11 +103,11 @@ func TestAllEventsEqualAPlainWindow(t *testing.T) {
 func TestRowsExpireInSilence(t *testing.T) {
 	t.Parallel()
 	run := onCells(t, compile(t, mixedStream+"INSERT EXPIRED EVENTS INTO o SELECT v FROM s WINDOW SLIDING_TIME(5 sec);"), nil)
-	if rows := run.do(2000, event(1000, `{"v":7}`)); len(rows) > 0 || run.Wait() != 4300 {
-		t.Errorf("%q, and waits %d", rows, run.Wait())
+	if rows := run.do(2000, event(1000, `{"v":7}`)); len(rows) > 0 || run.MillisUntilDue() != 4300 {
+		t.Errorf("%q, and waits %d", rows, run.MillisUntilDue())
 	}
-	if rows := run.do(6300); !slices.Equal(rows, []string{`o{"v":7}`}) || run.Wait() != 0 {
-		t.Errorf("%q, and waits %d", rows, run.Wait())
+	if rows := run.do(6300); !slices.Equal(rows, []string{`o{"v":7}`}) || run.MillisUntilDue() != 0 {
+		t.Errorf("%q, and waits %d", rows, run.MillisUntilDue())
 	}
 }
 
@@ -122,7 +122,7 @@ func TestCronWindowsFollowTheirSchedule(t *testing.T) {
 	if want := []string{`o{"h":6,"n":2}`, `o{"h":14,"n":2}`, `o{"h":54,"n":1}`}; !slices.Equal(rows, want) {
 		t.Errorf("%q, want %q", rows, want)
 	}
-	if plan.Lost(compile(t, program)) != nil || plan.Lost(compile(t, strings.Replace(program, "14", "15", 1))) == nil {
+	if plan.LostStates(compile(t, program)) != nil || plan.LostStates(compile(t, strings.Replace(program, "14", "15", 1))) == nil {
 		t.Error("the identity of the window does not follow its schedule")
 	}
 }

@@ -17,8 +17,8 @@ const (
 	maxFlatMembers = 24
 )
 
-// decodeFlat fills the fields of a row from the usual payload, without allocating: a valid object without nesting, escapes and exponents, whose members
-// have their declared types. For any other it returns false. The values refer to the payload.
+// decodeFlat is the allocation-free fast path for filling a row. It handles a valid JSON object without nesting, escapes or
+// exponents whose members have their declared types, and returns false for any other payload. The values alias the payload.
 func decodeFlat(text []byte, fields []pipeline.Field, row []value.Value) bool {
 	at := skipSpace(text, 0)
 	if byteAt(text, at) != '{' || len(text) > maxFlatBytes || !utf8.Valid(text) {

@@ -153,15 +153,15 @@ func TestWindowsCloseInSilence(t *testing.T) {
 CREATE STREAM s (k STRING, v LONG);
 INSERT INTO sums SELECT k, sum(v) AS sum, windowStart() AS at FROM s WINDOW TUMBLING_TIME(10 sec) GROUP BY k HAVING sum != 5;`).New()
 	rows, _ := do(r, 0, event(10_000, `{"k": "b", "v": 1}`), event(11_000, `{"k": "a", "v": 2}`), event(11_001, `{"k": "c", "v": 5}`), event(12_000, `{"k": "b", "v": 3}`))
-	if len(rows) > 0 || r.Wait() != 10_000 {
-		t.Errorf("%v after %d", rows, r.Wait())
+	if len(rows) > 0 || r.MillisUntilDue() != 10_000 {
+		t.Errorf("%v after %d", rows, r.MillisUntilDue())
 	}
 	if rows, _ = do(r, 21_999); len(rows) > 0 {
 		t.Errorf("too early: %v", rows)
 	}
 	rows, _ = do(r, 22_000)
-	if want := []string{`sums{"at":10000,"k":"a","sum":2}`, `sums{"at":10000,"k":"b","sum":4}`}; !slices.Equal(rows, want) || r.Wait() != 0 {
-		t.Errorf("%v, %d", rows, r.Wait())
+	if want := []string{`sums{"at":10000,"k":"a","sum":2}`, `sums{"at":10000,"k":"b","sum":4}`}; !slices.Equal(rows, want) || r.MillisUntilDue() != 0 {
+		t.Errorf("%v, %d", rows, r.MillisUntilDue())
 	}
 	if rows, _ = do(r, 0, flow.Event{Origin: 1, At: 22_500, Time: 19_999, Payload: []byte(`{}`)}); len(rows) > 0 || r.Late != 1 {
 		t.Errorf("%v, %+v", rows, r.Counts)

@@ -34,7 +34,7 @@ type linkedRow struct {
 
 func (f function) isExtreme() bool { return f.kind == aggregate.Min || f.kind == aggregate.Max }
 
-// open loads the group of the current scope.
+// open loads the group that o.scope, the encoded group key, identifies.
 func (o *frames) open() {
 	o.oldest, o.first, o.last, o.depths = 0, 0, 0, o.depths[:0]
 	cell, found := o.table.Get(o.groupKey())
@@ -48,8 +48,8 @@ func (o *frames) open() {
 		o.depths = append(o.depths, dec.uint())
 	}
 	o.read(&dec, &o.group)
-	for i := range o.group.totals {
-		if t := &o.group.totals[i]; t.isExtreme() {
+	for i := range o.group.aggregates {
+		if t := &o.group.aggregates[i]; t.isExtreme() {
 			t.items.id = dec.uint()
 		}
 	}
@@ -63,8 +63,8 @@ func (o *frames) store() {
 	}
 	o.cell = appendUints(o.cell[:0], o.oldest, o.first, o.last, uint64(len(o.depths)))
 	o.cell = o.group.append(appendUints(o.cell, o.depths...))
-	for i := range o.group.totals {
-		if t := &o.group.totals[i]; t.isExtreme() {
+	for i := range o.group.aggregates {
+		if t := &o.group.aggregates[i]; t.isExtreme() {
 			o.cell = appendUints(o.cell, t.items.id)
 		}
 	}
@@ -100,7 +100,7 @@ func (o *frames) putRow(x linkedRow) {
 	o.table.Insert(o.rowKey(x.id), o.cell)
 }
 
-// setNext changes the link after a row, or with 0 the beginning of the list, and returns the old link.
+// setNext sets the link after row id, or the head of the list if id is 0, and returns the old link.
 func (o *frames) setNext(id, next uint64) (old uint64) {
 	if id == 0 {
 		old, o.oldest = o.oldest, next
@@ -131,16 +131,16 @@ func (o *frames) push(m eventMeta) {
 	x.next = o.setNext(x.previous, x.id)
 	o.setPrevious(x.next, x.id)
 	o.putRow(x)
-	o.weigh(x, 1)
+	o.accumulate(x, 1)
 	o.first, o.last = cmp.Or(o.first, x.id), x.id
 }
 
-// leave retracts a row of the frame. If that empties the frame, the row with the id fallback, unless that is 0, becomes the frame.
-func (o *frames) leave(x linkedRow, fallback uint64) {
-	switch o.weigh(x, -1); {
+// retractRow takes a row out of the frame. If that empties the frame and fallback is not 0, the row with that id becomes the frame.
+func (o *frames) retractRow(x linkedRow, fallback uint64) {
+	switch o.accumulate(x, -1); {
 	case o.first == o.last:
 		if o.first, o.last = fallback, fallback; fallback != 0 {
-			o.weigh(o.row(fallback), 1)
+			o.accumulate(o.row(fallback), 1)
 		}
 	case x.id == o.first:
 		o.first = x.next
@@ -156,8 +156,8 @@ func (o *frames) unlink(x linkedRow) {
 	o.table.Delete(o.rowKey(x.id))
 }
 
-// weigh adds a row to the aggregates (weight 1), or retracts it (weight -1). Aggregates that depend on the order of rows are left to emitFrame.
-func (o *frames) weigh(x linkedRow, weight int64) {
+// accumulate adds a row to the aggregates (weight 1), or retracts it (weight -1). Aggregates that depend on the order of rows are left to emitFrame.
+func (o *frames) accumulate(x linkedRow, weight int64) {
 	for len(o.depths) <= int(x.Depth) {
 		o.depths = append(o.depths, 0)
 	}
@@ -166,12 +166,12 @@ func (o *frames) weigh(x linkedRow, weight int64) {
 		o.depths = o.depths[:len(o.depths)-1]
 	}
 	dec := o.decode(x.args)
-	for i := range o.group.totals {
-		switch t, v := &o.group.totals[i], dec.value(); {
-		case !t.takes(v) || t.storage == inList:
+	for i := range o.group.aggregates {
+		switch t, v := &o.group.aggregates[i], dec.value(); {
+		case !t.accepts(v) || t.storage == inList:
 		case t.storage == inSet:
 			for _, member := range t.members(v) {
-				t.items.weigh(&o.operatorBase, member, weight)
+				t.items.addWeighted(&o.operatorBase, member, weight)
 			}
 		case t.kind.Invertible():
 			t.accumulator.Add(v, weight)
@@ -185,18 +185,18 @@ func (o *frames) weigh(x linkedRow, weight int64) {
 }
 
 // emitFrame emits the row of the group, for a row that has arrived or left.
-func (o *frames) emitFrame(own linkedRow, m eventMeta) {
+func (o *frames) emitFrame(current linkedRow, m eventMeta) {
 	m.Depth = uint8(max(int(m.Depth), len(o.depths)-1))
-	o.r.isolated(m.Depth, func() {
+	o.r.isolateFaults(m.Depth, func() {
 		row, first := o.results(&o.group), o.row(o.first)
 		for i, f := range o.functions {
 			switch result := &row[len(o.q.keys)+i]; {
 			case f.kind == aggregate.First && first.id != 0:
-				*result = o.argument(first, i)
-			case o.q.Window.Aggregates[i].Kind == pipeline.OwnValue || f.kind == aggregate.Last && own.id == o.last:
-				*result = o.argument(own, i)
+				*result = o.argumentAt(first, i)
+			case o.q.Window.Aggregates[i].Kind == pipeline.OwnValue || f.kind == aggregate.Last && current.id == o.last:
+				*result = o.argumentAt(current, i)
 			case f.kind == aggregate.Last && o.last != 0:
-				*result = o.argument(o.row(o.last), i)
+				*result = o.argumentAt(o.row(o.last), i)
 			case f.storage == inList:
 				*result = o.collect(i)
 			}
@@ -208,7 +208,7 @@ func (o *frames) emitFrame(own linkedRow, m eventMeta) {
 	})
 }
 
-func (o *frames) argument(x linkedRow, index int) value.Value {
+func (o *frames) argumentAt(x linkedRow, index int) value.Value {
 	dec := o.decode(x.args)
 	for range index {
 		dec.text()
@@ -219,8 +219,8 @@ func (o *frames) argument(x linkedRow, index int) value.Value {
 // collect lists one argument of the rows in the frame.
 func (o *frames) collect(index int) value.Value {
 	var all []value.Value
-	for x := o.row(o.first); x.id != 0 && o.r.failed == nil; x = o.row(x.next) {
-		if v := o.argument(x, index); !v.IsNull() && o.r.env.Grow(listItemSize(v)) == nil {
+	for x := o.row(o.first); x.id != 0 && o.r.rowErr == nil; x = o.row(x.next) {
+		if v := o.argumentAt(x, index); !v.IsNull() && o.r.env.Grow(listItemSize(v)) == nil {
 			all = append(all, v)
 		}
 		if x.id == o.last {

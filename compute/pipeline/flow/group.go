@@ -15,19 +15,19 @@ const (
 	itemSpace  = 'i' // see items.go
 )
 
-// storage says where an aggregate keeps its values.
-type storage uint8
+// storageKind says where an aggregate keeps its values.
+type storageKind uint8
 
 const (
-	inAccumulator storage = iota
-	inSet                 // a cell for each distinct value
-	inList                // a cell for each value
+	inAccumulator storageKind = iota
+	inSet                     // a cell for each distinct value
+	inList                    // a cell for each value
 )
 
 // function is an aggregate function of the language.
 type function struct {
 	kind       aggregate.Kind
-	storage    storage
+	storage    storageKind
 	numeric    bool // it skips all values but numbers
 	takesNulls bool
 	unnests    bool // it takes the elements of lists, and gives a list
@@ -49,7 +49,7 @@ var functions = map[string]function{
 	pipeline.OwnValue: {kind: aggregate.Last, takesNulls: true},
 }
 
-func (f function) takes(v value.Value) bool {
+func (f function) accepts(v value.Value) bool {
 	if f.numeric {
 		return v.Kind() == value.KindNumber
 	}
@@ -58,12 +58,12 @@ func (f function) takes(v value.Value) bool {
 
 // group aggregates the rows that have the same keys. It is stored as its depth and then, for each aggregate, the accumulator or the items.
 type group struct {
-	depth  uint8 // see eventMeta
-	totals []total
+	depth      uint8 // see eventMeta
+	aggregates []aggregateState
 }
 
-// total is one aggregate of a group.
-type total struct {
+// aggregateState is the state of one aggregate of a group.
+type aggregateState struct {
 	function
 	accumulator aggregate.Accumulator
 	items       items
@@ -71,8 +71,8 @@ type total struct {
 
 func (g *group) append(b []byte) []byte {
 	b = append(b, g.depth)
-	for i := range g.totals {
-		if t := &g.totals[i]; t.storage == inAccumulator {
+	for i := range g.aggregates {
+		if t := &g.aggregates[i]; t.storage == inAccumulator {
 			b = t.accumulator.Append(b)
 		} else {
 			b = appendUints(binary.AppendVarint(b, t.items.first), t.items.id, uint64(t.items.count))
@@ -81,12 +81,12 @@ func (g *group) append(b []byte) []byte {
 	return b
 }
 
-// windowBase is what all windows have: it assigns input rows to groups, and computes the result row of each group.
+// windowBase is embedded by all window operators. It assigns input rows to groups, and computes the result row of each group.
 type windowBase struct {
 	operatorBase
 	functions []function
 	unordered bool          // rows come in any order, and first and last have to choose by time and id
-	scope     []byte        // identifies the group of the current row: part | its keys as JSON, with a comma after each | 0
+	scope     []byte        // the encoded group key of the current row: key of PARTITION WITH | GROUP BY values as JSON, each followed by a comma | 0
 	args      []value.Value // what the current row adds to the aggregates
 	group     group         // a buffer
 	result    []value.Value // a buffer for the row of a group
@@ -105,7 +105,7 @@ func newWindowBase(base operatorBase) windowBase {
 	return o
 }
 
-// evaluate sets scope and args, and reports whether the row is free of faults.
+// evaluate computes scope and args for a row, and reports whether that succeeded.
 func (o *windowBase) evaluate(row []value.Value) bool {
 	o.evaluateScope(row)
 	for i, arg := range o.q.args {
@@ -113,7 +113,7 @@ func (o *windowBase) evaluate(row []value.Value) bool {
 			o.args[i] = arg(o.r.env, row)
 		}
 	}
-	return o.r.failed == nil
+	return o.r.rowErr == nil
 }
 
 func (o *windowBase) evaluateScope(row []value.Value) {
@@ -129,21 +129,21 @@ func (o *windowBase) groupKey() []byte { return append(o.key(groupSpace), o.scop
 
 // reset makes a group empty.
 func (o *windowBase) reset(g *group) {
-	g.depth, g.totals = 0, g.totals[:0]
+	g.depth, g.aggregates = 0, g.aggregates[:0]
 	for _, f := range o.functions {
-		g.totals = append(g.totals, total{function: f, accumulator: aggregate.Accumulator{Kind: f.kind}})
+		g.aggregates = append(g.aggregates, aggregateState{function: f, accumulator: aggregate.Accumulator{Kind: f.kind}})
 	}
 }
 
 // read is the inverse of group.append.
 func (o *windowBase) read(dec *decoder, g *group) {
-	if len(g.totals) == 0 {
+	if len(g.aggregates) == 0 {
 		o.reset(g)
 	}
 	g.depth = dec.byte()
-	for i := range g.totals {
+	for i := range g.aggregates {
 		var err error
-		if t := &g.totals[i]; t.storage != inAccumulator {
+		if t := &g.aggregates[i]; t.storage != inAccumulator {
 			t.items = items{first: dec.int(), id: dec.uint(), count: int64(dec.uint())}
 		} else if dec.b, err = t.accumulator.Decode(dec.b); err != nil {
 			dec.fail()
@@ -151,7 +151,7 @@ func (o *windowBase) read(dec *decoder, g *group) {
 	}
 }
 
-// load reads a cell that holds just a group into the buffer. A nil cell is a new group.
+// load decodes a cell that holds only a group into o.group. A nil cell yields an empty group.
 func (o *windowBase) load(cell []byte) *group {
 	if dec := o.decode(cell); cell != nil {
 		o.read(&dec, &o.group)
@@ -179,7 +179,7 @@ func (o *windowBase) fits(g *group, isNew bool) bool {
 		growth = len(o.scope)
 	}
 	for i, v := range o.args {
-		switch t := &g.totals[i]; {
+		switch t := &g.aggregates[i]; {
 		case t.storage != inAccumulator:
 			growth += t.items.growth(&o.operatorBase, t.function, v)
 		case !t.kind.Invertible() && v.Kind() >= value.KindString:
@@ -193,8 +193,8 @@ func (o *windowBase) fits(g *group, isNew bool) bool {
 func (o *windowBase) add(g *group, m eventMeta) {
 	g.depth = max(g.depth, m.Depth)
 	for i, v := range o.args {
-		switch t := &g.totals[i]; {
-		case !t.takes(v):
+		switch t := &g.aggregates[i]; {
+		case !t.accepts(v):
 		case o.unordered && (t.kind == aggregate.First || t.kind == aggregate.Last):
 			t.accumulator.AddOrdered(v, o.r.rowID.append(state.AppendTime(o.keyBuffer[:0], m.Time)))
 		case t.storage == inAccumulator:
@@ -212,8 +212,8 @@ func (o *windowBase) add(g *group, m eventMeta) {
 // merge moves a group of later rows into g.
 func (o *windowBase) merge(g, later *group) {
 	g.depth = max(g.depth, later.depth)
-	for i := range g.totals {
-		if t, other := &g.totals[i], &later.totals[i]; t.storage == inAccumulator {
+	for i := range g.aggregates {
+		if t, other := &g.aggregates[i], &later.aggregates[i]; t.storage == inAccumulator {
 			t.accumulator.Merge(&other.accumulator)
 		} else {
 			t.items.merge(&o.operatorBase, t.storage, other.items)
@@ -221,24 +221,24 @@ func (o *windowBase) merge(g, later *group) {
 	}
 }
 
-// release deletes the items of a group.
-func (o *windowBase) release(g *group) {
-	for i := range g.totals {
-		g.totals[i].items.clear(&o.operatorBase)
+// deleteItems deletes the items of a group.
+func (o *windowBase) deleteItems(g *group) {
+	for i := range g.aggregates {
+		g.aggregates[i].items.clear(&o.operatorBase)
 	}
 }
 
 // emit emits the row of a group. A failure is a fault of this row alone.
 func (o *windowBase) emit(scope []byte, g *group, start, last int64) {
-	o.r.isolated(g.depth, func() {
+	o.r.isolateFaults(g.depth, func() {
 		o.send(scope, o.results(g), start, eventMeta{Time: last, Depth: g.depth})
 	})
 }
 
 // results returns the row of a group, with only its aggregates set.
 func (o *windowBase) results(g *group) []value.Value {
-	for i := range g.totals {
-		if t, result := &g.totals[i], &o.result[len(o.q.keys)+i]; t.storage == inAccumulator {
+	for i := range g.aggregates {
+		if t, result := &g.aggregates[i], &o.result[len(o.q.keys)+i]; t.storage == inAccumulator {
 			*result = t.accumulator.Result()
 		} else {
 			*result = t.items.result(&o.operatorBase, t.function)
@@ -265,7 +265,7 @@ func (o *windowBase) send(scope []byte, row []value.Value, start int64, m eventM
 //	groupSpace | scope -> group
 type runningTotals struct{ windowBase }
 
-func (o *runningTotals) take(_ int, row []value.Value, m eventMeta) {
+func (o *runningTotals) processRow(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}

@@ -14,26 +14,26 @@ import (
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks | for each trigger: its next time
 //	| last sequence number | last query id | for each stateful query: id, operators: slot, watermark, pending
 const (
-	headerVersion = 2
-	stateHead     = 9 // the length of version and fingerprint
+	headerVersion  = 2
+	statePrefixLen = 9 // the length of version and fingerprint
 )
 
 // ErrState means that a state is damaged, or was stored by a program with another fingerprint.
 var ErrState = errors.New("the state of the pipeline cannot be read")
 
-// IsHeader tells the result of Run.Header from that of Run.State.
+// IsHeader reports whether stored comes from Run.Header, as opposed to the older single-record format (version 1) of Run.State.
 func IsHeader(stored []byte) bool { return len(stored) > 0 && stored[0] == headerVersion }
 
 // Header returns what Open needs besides the cells. It is committed together with them.
 func (r *Run) Header() []byte {
-	b := r.clocks.appendRest(r.clocks.append(r.appendHead(headerVersion), len(r.plan.Inputs)))
+	b := r.clocks.appendVersion2Fields(r.clocks.append(r.appendHead(headerVersion), len(r.plan.Inputs)))
 	for _, at := range r.nextFire {
 		b = binary.AppendVarint(b, at)
 	}
 	b = appendUints(b, r.sequence, r.lastID)
 	for i := range r.chains {
 		if c := &r.chains[i]; c.id != 0 {
-			b = c.appendMarks(appendUints(b, c.id))
+			b = c.appendWatermarks(appendUints(b, c.id))
 		}
 	}
 	return b
@@ -44,21 +44,21 @@ func (r *Run) appendHead(version byte) []byte {
 	return appendUints(binary.LittleEndian.AppendUint64([]byte{version}, r.plan.fingerprint), r.Events, r.Rows, r.Late, r.Faults)
 }
 
-func (c *chain) appendMarks(b []byte) []byte {
+func (c *chain) appendWatermarks(b []byte) []byte {
 	b = appendUints(b, uint64(len(c.all)))
 	for _, op := range c.all {
 		o := op.base()
-		b = appendBool(binary.AppendVarint(append(b, o.slot), o.mark), o.pending)
+		b = appendBool(binary.AppendVarint(append(b, o.slot), o.watermark), o.pending)
 	}
 	return b
 }
 
-func (c *chain) readMarks(dec *decoder) {
+func (c *chain) readWatermarks(dec *decoder) {
 	for range dec.count() {
 		slot, mark, pending := dec.byte(), dec.int(), dec.bool()
 		for _, op := range c.all {
 			if o := op.base(); o.slot == slot {
-				o.mark, o.pending = mark, pending
+				o.watermark, o.pending = mark, pending
 			}
 		}
 	}
@@ -74,8 +74,8 @@ func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
 		r.buildNewChains()
 		return r, nil
 	}
-	dec := afterFingerprint(stored)
-	if *dec.failed || !p.hasWritten(stored) {
+	dec := decoderAfterFingerprint(stored)
+	if *dec.failed || !p.matchesFingerprint(stored) {
 		return nil, ErrState
 	}
 	if r.Counts = dec.counts(); IsHeader(stored) {
@@ -87,13 +87,13 @@ func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
 		table.Discard()
 		return nil, ErrState
 	}
-	r.findDeadline()
+	r.updateDeadline()
 	return r, r.Err()
 }
 
 func (r *Run) readHeader(dec *decoder) {
 	r.clocks.read(dec, len(r.plan.Inputs))
-	r.clocks.readRest(dec)
+	r.clocks.readVersion2Fields(dec)
 	for i := range r.nextFire {
 		r.nextFire[i] = dec.int()
 	}
@@ -102,7 +102,7 @@ func (r *Run) readHeader(dec *decoder) {
 		if c, q := &r.chains[i], &r.plan.queries[i]; q.stateful() {
 			c.id = dec.uint()
 			c.build(r, q)
-			c.readMarks(dec)
+			c.readWatermarks(dec)
 		}
 	}
 }
@@ -120,7 +120,7 @@ func (r *Run) buildNewChains() {
 
 // append appends: watermark | highest Step.Upto | origins: id, input if there are several, time of publication, event time.
 func (c *clocks) append(b []byte, inputs int) []byte {
-	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, c.mark), c.vouched), uint64(len(c.list)))
+	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, c.mark), c.completeUpto), uint64(len(c.list)))
 	for _, o := range c.list {
 		if b = appendUints(b, uint64(o.Origin)); inputs > 1 {
 			b = appendUints(b, uint64(o.Input))
@@ -131,7 +131,7 @@ func (c *clocks) append(b []byte, inputs int) []byte {
 }
 
 func (c *clocks) read(dec *decoder, inputs int) {
-	c.mark, c.vouched = dec.int(), dec.int()
+	c.mark, c.completeUpto = dec.int(), dec.int()
 	c.floor = c.mark
 	for range dec.count() {
 		o := sourceClock{Source: Source{Origin: clock.Origin(dec.uint())}}
@@ -146,8 +146,8 @@ func (c *clocks) read(dec *decoder, inputs int) {
 	}
 }
 
-// appendRest appends what version 1 states lack: floor | began | for each origin: whether it is idle.
-func (c *clocks) appendRest(b []byte) []byte {
+// appendVersion2Fields appends what version 1 states lack: floor | began | for each origin: whether it is idle.
+func (c *clocks) appendVersion2Fields(b []byte) []byte {
 	b = binary.AppendVarint(binary.AppendVarint(b, c.floor), c.began)
 	for _, o := range c.list {
 		b = appendBool(b, o.idle)
@@ -155,22 +155,22 @@ func (c *clocks) appendRest(b []byte) []byte {
 	return b
 }
 
-func (c *clocks) readRest(dec *decoder) {
+func (c *clocks) readVersion2Fields(dec *decoder) {
 	c.floor, c.began = dec.int(), dec.int()
 	for i := range c.list {
 		c.list[i].idle = dec.bool()
 	}
 }
 
-// hasWritten reports whether a header or version 1 state has the fingerprint of the program.
-func (p *Plan) hasWritten(stored []byte) bool {
-	return len(stored) >= stateHead && binary.LittleEndian.Uint64(stored[1:]) == p.fingerprint
+// matchesFingerprint reports whether a header or version 1 state has the fingerprint of the program.
+func (p *Plan) matchesFingerprint(stored []byte) bool {
+	return len(stored) >= statePrefixLen && binary.LittleEndian.Uint64(stored[1:]) == p.fingerprint
 }
 
-// afterFingerprint returns a decoder at the counters of a header or a version 1 state.
-func afterFingerprint(stored []byte) *decoder {
-	dec := newDecoder(stored[min(len(stored), stateHead):])
-	if len(stored) < stateHead || stored[0] != version1 && stored[0] != headerVersion {
+// decoderAfterFingerprint returns a decoder at the counters of a header or a version 1 state.
+func decoderAfterFingerprint(stored []byte) *decoder {
+	dec := newDecoder(stored[min(len(stored), statePrefixLen):])
+	if len(stored) < statePrefixLen || stored[0] != version1 && stored[0] != headerVersion {
 		dec.fail()
 	}
 	return dec
@@ -181,11 +181,11 @@ func (d *decoder) counts() Counts {
 }
 
 // CountsIn reads the counters in a header or a version 1 state. It does not need the program that wrote it.
-func CountsIn(stored []byte) Counts { return afterFingerprint(stored).counts() }
+func CountsIn(stored []byte) Counts { return decoderAfterFingerprint(stored).counts() }
 
 // WatermarkIn reads the watermark of a header or a version 1 state, in Unix milliseconds; 0 when it has none.
 func WatermarkIn(stored []byte) int64 {
-	dec := afterFingerprint(stored)
+	dec := decoderAfterFingerprint(stored)
 	dec.counts()
 	if mark := dec.int(); mark != math.MinInt64 {
 		return mark

@@ -7,19 +7,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// hoppingWindow aggregates overlapping periods of time. A row updates one pane, which is as long as the hop. A window has the number of its last pane.
-// It closes by reading its panes side by side, and writes nothing but the deletion of its oldest pane.
+// hoppingWindow aggregates overlapping periods of time. A row updates one pane, which is as long as the hop. A window is
+// numbered after its last pane. Closing a window merges its panes, and writes nothing but the deletion of the oldest. Below,
+// scope is the encoded group key.
 //
 //	groupSpace | pane | scope -> group
 //	paneSpace: a timer at the number of each pane that has groups
 //	closedSpace -> a groupPosition before which all is emitted
 type hoppingWindow struct {
 	windowBase
-	previews previews
-	panes    state.Timers
-	span     int64     // the number of panes in a window
-	pane     group     // a buffer
-	items    [][]items // a buffer: for each aggregate, its items in the panes of a group
+	previews       previews
+	panes          state.Timers
+	panesPerWindow int64     // the number of panes in a window
+	pane           group     // a buffer
+	items          [][]items // a buffer: for each aggregate, its items in the panes of a group
 }
 
 const (
@@ -29,7 +30,7 @@ const (
 )
 
 func newHoppingWindow(g windowBase) *hoppingWindow {
-	o := &hoppingWindow{windowBase: g, panes: g.timers(paneSpace), span: g.q.Window.Size / g.q.Window.Hop, items: make([][]items, len(g.functions))}
+	o := &hoppingWindow{windowBase: g, panes: g.timers(paneSpace), panesPerWindow: g.q.Window.Size / g.q.Window.Hop, items: make([][]items, len(g.functions))}
 	o.interval, o.previews = 1, previews{&o.operatorBase}
 	return o
 }
@@ -46,14 +47,14 @@ func (o *hoppingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 // firstOpen returns the first window that a watermark does not close.
 func (o *hoppingWindow) firstOpen(mark int64) int64 { return o.q.periodNumber(max(mark, -maxPaneTime)) }
 
-// take counts a row as late if one of its windows has closed. The row still counts in those that are open.
-func (o *hoppingWindow) take(_ int, row []value.Value, m eventMeta) {
+// processRow counts a row as late if one of its windows has closed. The row still counts in those that are open.
+func (o *hoppingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
-	pane, open := o.q.periodNumber(m.Time), o.firstOpen(o.mark)
+	pane, open := o.q.periodNumber(m.Time), o.firstOpen(o.watermark)
 	if outOfRange := m.Time > maxPaneTime || m.Time < -maxPaneTime; outOfRange || pane < open {
-		if o.r.countLate(); outOfRange || pane+o.span <= open {
+		if o.r.countLate(); outOfRange || pane+o.panesPerWindow <= open {
 			return
 		}
 	}
@@ -72,13 +73,13 @@ func (o *hoppingWindow) take(_ int, row []value.Value, m eventMeta) {
 	}
 }
 
-// nextWindow moves a position on to the first window that has groups, and returns the panes of that window. There are none after the last.
+// nextWindow advances at to the first window that has groups, and returns the panes of that window, or none if no such window is left.
 func (o *hoppingWindow) nextWindow(at *groupPosition) (panes []int64) {
 	o.panes.Each(func(pane int64, _, _ []byte) bool {
 		if len(panes) == 0 {
 			at.skipTo(pane)
 		}
-		if o.r.work++; pane <= at.window && pane+o.span > at.window {
+		if o.r.work++; pane <= at.window && pane+o.panesPerWindow > at.window {
 			panes = append(panes, pane)
 		}
 		return pane < at.window
@@ -93,7 +94,7 @@ func (o *hoppingWindow) eachGroup(at *groupPosition, panes []int64, visit func(c
 		prefixes[i] = slices.Clone(o.paneKey(pane, nil))
 	}
 	done = o.mergeScan(prefixes, at.scope, func(scope []byte, cells []*rangeCursor) bool {
-		if at.scope = scope; o.r.full() {
+		if at.scope = scope; o.r.stepFull() {
 			return false
 		}
 		visit(cells)
@@ -106,7 +107,7 @@ func (o *hoppingWindow) eachGroup(at *groupPosition, panes []int64, visit func(c
 }
 
 func (o *hoppingWindow) advance() bool {
-	for o.deadline() <= o.mark {
+	for o.deadline() <= o.watermark {
 		at, previewed := o.position(closedSpace), o.previews.exist()
 		panes := o.nextWindow(&at)
 		done := o.eachGroup(&at, panes, func(cells []*rangeCursor) {
@@ -114,8 +115,8 @@ func (o *hoppingWindow) advance() bool {
 			if o.emitGroup(at, cells); previewed {
 				o.previews.finalize(at, first)
 			}
-			if oldest := panes[cells[0].index]; oldest+o.span-1 == at.window {
-				o.release(o.load(cells[0].cell))
+			if oldest := panes[cells[0].index]; oldest+o.panesPerWindow-1 == at.window {
+				o.deleteItems(o.load(cells[0].cell))
 				o.table.Delete(o.paneKey(oldest, at.scope))
 			}
 		})
@@ -123,7 +124,7 @@ func (o *hoppingWindow) advance() bool {
 			return false
 		}
 		o.previews.forgetUpto(at.window)
-		o.panes.Fire(at.window-o.span, func(int64, []byte, []byte) bool { return true })
+		o.panes.Fire(at.window-o.panesPerWindow, func(int64, []byte, []byte) bool { return true })
 		if _, left := o.panes.Next(); !left {
 			o.table.Delete(o.key(closedSpace))
 		}
@@ -133,7 +134,7 @@ func (o *hoppingWindow) advance() bool {
 
 func (o *hoppingWindow) preview(mark int64) (done bool) {
 	at := o.position(previewedSpace)
-	at.skipTo(o.firstOpen(o.mark))
+	at.skipTo(o.firstOpen(o.watermark))
 	for done = true; done; {
 		panes := o.nextWindow(&at)
 		if len(panes) == 0 || at.window >= o.firstOpen(mark) {
@@ -152,22 +153,22 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 		dec := o.decode(c.cell)
 		o.read(&dec, &o.pane)
 		g.depth = max(g.depth, o.pane.depth)
-		for i := range g.totals {
-			if t := &o.pane.totals[i]; t.storage == inAccumulator {
-				g.totals[i].accumulator.Merge(&t.accumulator)
+		for i := range g.aggregates {
+			if t := &o.pane.aggregates[i]; t.storage == inAccumulator {
+				g.aggregates[i].accumulator.Merge(&t.accumulator)
 			} else {
 				o.items[i] = append(o.items[i][:n], t.items)
 			}
 		}
 	}
-	o.r.isolated(g.depth, func() {
+	o.r.isolateFaults(g.depth, func() {
 		row := o.results(g)
 		for i, f := range o.functions {
 			if f.storage != inAccumulator {
 				row[len(o.q.keys)+i] = o.combine(f, o.items[i])
 			}
 		}
-		o.send(at.scope, row, o.q.periodStart(at.window+1-o.span), eventMeta{Time: o.q.periodStart(at.window+1) - 1, Depth: g.depth})
+		o.send(at.scope, row, o.q.periodStart(at.window+1-o.panesPerWindow), eventMeta{Time: o.q.periodStart(at.window+1) - 1, Depth: g.depth})
 	})
 }
 

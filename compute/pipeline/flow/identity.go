@@ -23,7 +23,7 @@ type identity struct {
 // identify returns the identity of a query.
 func identify(q *pipeline.Query) identity {
 	var role, columns, filters strings.Builder
-	note := func(filter ast.Expr) {
+	addFilter := func(filter ast.Expr) {
 		if filters.WriteByte(';'); filter != nil {
 			filters.WriteString(pipeline.Text(filter))
 		}
@@ -34,22 +34,22 @@ func identify(q *pipeline.Query) identity {
 		reads = nil
 		for i := range q.Pattern.Stages {
 			reads = append(reads, q.Pattern.Stages[i].From)
-			note(q.Pattern.Stages[i].Filter)
+			addFilter(q.Pattern.Stages[i].Filter)
 		}
 	case q.StreamJoin != nil:
 		reads = []*pipeline.Stream{q.StreamJoin.Sides[0].From, q.StreamJoin.Sides[1].From}
-		note(q.StreamJoin.Sides[0].Filter)
-		note(q.StreamJoin.Sides[1].Filter)
-		note(q.StreamJoin.On)
+		addFilter(q.StreamJoin.Sides[0].Filter)
+		addFilter(q.StreamJoin.Sides[1].Filter)
+		addFilter(q.StreamJoin.On)
 	case q.Join != nil:
 		reads = []*pipeline.Stream{q.Join.Stream, q.Join.Table}
-		note(q.Join.On)
+		addFilter(q.Join.On)
 	case q.Each != nil:
 		reads = []*pipeline.Stream{q.Each.Stream}
-		note(q.Each.Source)
+		addFilter(q.Each.Source)
 	}
-	note(q.Filter)
-	note(q.Having)
+	addFilter(q.Filter)
+	addFilter(q.Having)
 	for _, s := range append(reads, q.Into) {
 		if s != nil { // a stream with an alias is a join without a table
 			fmt.Fprintf(&role, "%q ", s.Target)
@@ -109,8 +109,8 @@ func (p *Plan) matchQueries(previous *Plan) []int {
 		func(i identity) identity { return identity{role: i.role, filters: i.filters} },
 		func(i identity) identity { return identity{role: i.role} },
 	} {
-		old := previous.statefulBy(key, func(number int) bool { return !taken[number] })
-		for k, numbers := range p.statefulBy(key, func(number int) bool { return out[number] < 0 }) {
+		old := previous.groupUnmatched(key, func(number int) bool { return !taken[number] })
+		for k, numbers := range p.groupUnmatched(key, func(number int) bool { return out[number] < 0 }) {
 			if round > 0 && (len(numbers) > 1 || len(old[k]) > 1) { // queries that are equal in everything are matched in order
 				continue
 			}
@@ -122,8 +122,8 @@ func (p *Plan) matchQueries(previous *Plan) []int {
 	return out
 }
 
-// statefulBy groups the numbers of the stateful queries that are not matched yet.
-func (p *Plan) statefulBy(key func(identity) identity, unmatched func(number int) bool) map[identity][]int {
+// groupUnmatched groups the indexes of the stateful queries that are not matched yet by key.
+func (p *Plan) groupUnmatched(key func(identity) identity, unmatched func(number int) bool) map[identity][]int {
 	out := map[identity][]int{}
 	for i := range p.queries {
 		if q := &p.queries[i]; q.stateful() && unmatched(i) {

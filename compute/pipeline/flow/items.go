@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// items refers to the values of an aggregate that grows with its input. Each is a cell:
+// items is a handle to the values of an aggregate that grows with its input, such as distinctCount. Each value is a cell of the state table:
 //
 //	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window
 //	a list: itemSpace | id | position -> JSON
@@ -38,7 +38,7 @@ func (f function) members(v value.Value) []value.Value {
 // growth estimates the bytes of the new cells that an argument needs.
 func (s *items) growth(o *operatorBase, f function, v value.Value) (size int) {
 	for _, member := range f.members(v) {
-		if f.takes(v) && (f.storage == inList || !s.contains(o, member)) {
+		if f.accepts(v) && (f.storage == inList || !s.contains(o, member)) {
 			size += member.Memory() + 2
 		}
 	}
@@ -60,8 +60,8 @@ func (s *items) insert(o *operatorBase, v value.Value) {
 	}
 }
 
-// weigh adds a value to a set (weight 1), or retracts it (weight -1).
-func (s *items) weigh(o *operatorBase, v value.Value, weight int64) {
+// addWeighted adds a value to a set (weight 1), or retracts it (weight -1).
+func (s *items) addWeighted(o *operatorBase, v value.Value, weight int64) {
 	key := o.q.appendKey(s.prefix(o), v)
 	cell, found := o.table.Get(key)
 	if !found {
@@ -83,7 +83,7 @@ func (s *items) push(o *operatorBase, v value.Value) {
 }
 
 // each visits the values until visit returns false.
-func (s *items) each(o *operatorBase, in storage, visit func(value.Value) bool) {
+func (s *items) each(o *operatorBase, in storageKind, visit func(value.Value) bool) {
 	if s.count == 0 {
 		return
 	}
@@ -95,8 +95,8 @@ func (s *items) each(o *operatorBase, in storage, visit func(value.Value) bool) 
 	})
 }
 
-// include copies the values of other items, after its own.
-func (s *items) include(o *operatorBase, in storage, other items) {
+// copyFrom adds the values of other to s. In a list, they go to the end.
+func (s *items) copyFrom(o *operatorBase, in storageKind, other items) {
 	other.each(o, in, func(v value.Value) bool {
 		if in == inSet {
 			s.insert(o, v)
@@ -108,17 +108,17 @@ func (s *items) include(o *operatorBase, in storage, other items) {
 }
 
 // merge absorbs the items of later rows. It moves the smaller of the two, so that a value moves at most log n times.
-func (s *items) merge(o *operatorBase, in storage, later items) {
+func (s *items) merge(o *operatorBase, in storageKind, later items) {
 	moved := later
 	switch {
 	case s.count >= later.count:
-		s.include(o, in, moved)
+		s.copyFrom(o, in, moved)
 	case in == inSet:
 		moved, *s = *s, later
-		s.include(o, in, moved)
+		s.copyFrom(o, in, moved)
 	default:
 		moved, *s = *s, items{id: later.id, first: later.first - s.count}
-		s.include(o, in, moved)
+		s.copyFrom(o, in, moved)
 		s.count += later.count
 	}
 	moved.clear(o)

@@ -16,27 +16,27 @@ const maxScanned = 10_000
 // documentWork is what a document counts towards maxStepWork, since its fields are read as well.
 const documentWork = 10
 
-// tables gives joins access to documents, including those that the current step has written.
-type tables struct {
+// joinTables gives joins access to documents, including those that the current step has written.
+type joinTables struct {
 	find       func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
 	stepWrites map[string]value.Value // documents that the step has written, by table and key; null for removed ones
 	// written indexes the keys of stepWrites by table and field, then by the value of the field. scanned caches the documents of tables without an index.
 	written map[string]map[string]map[string]bool
-	scanned map[string]scan
+	scanned map[string]tableScan
 }
 
 // joinTable adds the fields of documents to a row.
-func (r *Run) joinTable(number int, row []value.Value, m eventMeta) {
-	q := &r.plan.queries[number]
+func (r *Run) joinTable(queryIndex int, row []value.Value, m eventMeta) {
+	q := &r.plan.queries[queryIndex]
 	fields := len(q.Join.Stream.Fields)
 	joined := make([]value.Value, len(q.From.Row))
 	copy(joined, row[:fields])
 	joined[len(joined)-1] = value.Int(m.Time)
 	if q.Join.Table == nil {
-		r.filterRow(number, joined, m)
+		r.filterRow(queryIndex, joined, m)
 		return
 	}
-	documents, matches := r.documents(q, joined), 0
+	documents, matches := r.joinCandidates(q, joined), 0
 	r.work += documentWork * len(documents)
 	for _, doc := range documents {
 		if !q.matchesDocument(r, joined, doc) {
@@ -46,11 +46,11 @@ func (r *Run) joinTable(number int, row []value.Value, m eventMeta) {
 			r.fail(fmt.Errorf("a row of %s meets more than %d documents of %s: make the condition after ON narrower", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
 			return
 		}
-		r.filterRow(number, joined, m)
+		r.filterRow(queryIndex, joined, m)
 	}
-	if matches == 0 && q.Join.Left && r.failed == nil {
+	if matches == 0 && q.Join.Left && r.rowErr == nil {
 		clear(joined[fields : len(joined)-1])
-		r.filterRow(number, joined, m)
+		r.filterRow(queryIndex, joined, m)
 	}
 }
 
@@ -60,14 +60,14 @@ func (q *query) matchesDocument(r *Run, joined []value.Value, doc value.Value) b
 	for i, f := range q.From.Fields[fields:] {
 		joined[fields+i], _ = doc.Get(f.Name)
 	}
-	return q.on(r.env, joined) && r.failed == nil
+	return q.on(r.env, joined) && r.rowErr == nil
 }
 
-// documents returns the candidates that a row can match, sorted by key.
-func (r *Run) documents(q *query, row []value.Value) (out []value.Value) {
+// joinCandidates returns the candidates that a row can match, sorted by key.
+func (r *Run) joinCandidates(q *query, row []value.Value) (out []value.Value) {
 	j, wanted := q.Join, value.Null()
 	if q.key != nil {
-		if wanted = q.key(r.env, row); wanted.IsNull() || r.failed != nil {
+		if wanted = q.key(r.env, row); wanted.IsNull() || r.rowErr != nil {
 			return nil
 		}
 	}
@@ -78,7 +78,7 @@ func (r *Run) documents(q *query, row []value.Value) (out []value.Value) {
 		return out
 	}
 	prefix := j.Table.Target + "/"
-	stored := r.stored(q, row, wanted)
+	stored := r.storedCandidates(q, row, wanted)
 	keys := r.tables.written[prefix+j.Field][string(value.AppendKey(nil, wanted))]
 	if len(r.tables.stepWrites) == 0 {
 		return stored
@@ -104,8 +104,8 @@ func byKey(a, b value.Value) int {
 	return cmp.Compare(x.Str(), y.Str())
 }
 
-// stored returns the documents in the fabric that a row can match: their join field has the given value.
-func (r *Run) stored(q *query, row []value.Value, wanted value.Value) (out []value.Value) {
+// storedCandidates returns the documents in the fabric that a row can match: their join field has the given value.
+func (r *Run) storedCandidates(q *query, row []value.Value, wanted value.Value) (out []value.Value) {
 	j := q.Join
 	if j.Periods != nil {
 		if found, ok := q.periodDocuments(r, row); ok {
@@ -130,7 +130,7 @@ func (r *Run) stored(q *query, row []value.Value, wanted value.Value) (out []val
 	if !known {
 		all = r.tables.scan(j.Table.Target, j.Field)
 		if r.tables.scanned == nil {
-			r.tables.scanned = map[string]scan{}
+			r.tables.scanned = map[string]tableScan{}
 		}
 		r.tables.scanned[name] = all
 	}
@@ -138,16 +138,16 @@ func (r *Run) stored(q *query, row []value.Value, wanted value.Value) (out []val
 	return all.byValue[string(value.AppendKey(nil, wanted))]
 }
 
-// scan holds all documents of a table by the value of a field, or the error that prevented the scan.
-type scan struct {
+// tableScan holds all documents of a table by the value of a field, or the error that prevented the scan.
+type tableScan struct {
 	byValue map[string][]value.Value
 	err     error
 }
 
-func (t *tables) scan(table, field string) scan {
-	all, count, size := scan{byValue: map[string][]value.Value{}}, 0, 0
+func (t *joinTables) scan(table, field string) tableScan {
+	all, count, size := tableScan{byValue: map[string][]value.Value{}}, 0, 0
 	_, all.err = t.find(table, "", value.Null(), func(doc value.Value) bool {
-		byValue := valueBy(doc, field)
+		byValue := fieldMapKey(doc, field)
 		all.byValue[byValue] = append(all.byValue[byValue], doc)
 		count, size = count+1, size+doc.Memory()
 		return count <= maxScanned && size <= maxStepBytes
@@ -158,8 +158,8 @@ func (t *tables) scan(table, field string) scan {
 	return all
 }
 
-// valueBy encodes a field of a document as a map key. If field is empty, all documents get the same key.
-func valueBy(doc value.Value, field string) string {
+// fieldMapKey encodes a field of a document as a map key. If field is empty, all documents get the same key.
+func fieldMapKey(doc value.Value, field string) string {
 	fieldValue := value.Null()
 	if field != "" {
 		fieldValue, _ = doc.Get(field)
@@ -214,7 +214,7 @@ func recordWrite(r *Run, row *Row) {
 		if field == "_key" || doc.IsNull() {
 			continue
 		}
-		encoded := valueBy(doc, field)
+		encoded := fieldMapKey(doc, field)
 		all := r.tables.written[table+"/"+field]
 		if all == nil {
 			all = map[string]map[string]bool{}

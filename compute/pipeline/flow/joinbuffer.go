@@ -15,7 +15,8 @@ import (
 //	lengthSpace | side | part               -> how many rows a side with a length has had
 //	lengthSpace | side | part | link.number -> a row of such a side
 //
-// A scope is part | the join key as JSON. A side "with a length" has a window of its last N rows (SLIDING_LENGTH).
+// part is the key of PARTITION WITH, and a scope is part | the join key as JSON. A side "with a length" is count-based: its
+// window holds its last N rows (SLIDING_LENGTH).
 type joinBuffer struct {
 	operatorBase
 	rows      state.Timers
@@ -61,13 +62,13 @@ func (o *joinBuffer) readRow(at link, cell []byte) bufferedRow {
 	return x
 }
 
-func (o *joinBuffer) hasLength(side int) bool {
+func (o *joinBuffer) isCountBased(side int) bool {
 	return o.q.StreamJoin.Sides[side].Kind == pipeline.LastRows
 }
 
-// expiryOf returns the watermark from which a row of a side without a length matches nothing.
+// expiryOf returns the watermark from which a row matches nothing. It does not apply to count-based sides.
 func (o *joinBuffer) expiryOf(side int, at int64) int64 {
-	return plus(at, max(1, o.q.StreamJoin.Sides[side].Size))
+	return saturatingAdd(at, max(1, o.q.StreamJoin.Sides[side].Size))
 }
 
 func (o *joinBuffer) lengthKey(side int) []byte {
@@ -75,7 +76,7 @@ func (o *joinBuffer) lengthKey(side int) []byte {
 }
 
 func (o *joinBuffer) rowKey(side int, at link) []byte {
-	if o.hasLength(side) {
+	if o.isCountBased(side) {
 		return appendOrdered(o.lengthKey(side), at.number)
 	}
 	return appendOrdered(state.AppendTime(o.key(rowSpace), at.expiry), at.number)
@@ -102,7 +103,7 @@ func (o *joinBuffer) putHeads(scope []byte, heads [2]link) {
 
 // follow reads the row that a link refers to, unless it has expired.
 func (o *joinBuffer) follow(side int, at link) (x bufferedRow, found bool) {
-	if at.number == 0 || !o.hasLength(side) && at.expiry <= o.mark {
+	if at.number == 0 || !o.isCountBased(side) && at.expiry <= o.watermark {
 		return x, false
 	}
 	o.r.work += cellWork
@@ -113,10 +114,10 @@ func (o *joinBuffer) follow(side int, at link) (x bufferedRow, found bool) {
 	return x, found
 }
 
-// insert buffers a row under the current scope, which has these heads, and returns its link.number.
+// insert buffers a row under the current scope, and returns its link.number. heads are that scope's list heads.
 func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta) uint64 {
 	x := bufferedRow{side: side, scope: o.scope, next: heads[side], eventMeta: m, fields: fields}
-	if o.hasLength(side) {
+	if o.isCountBased(side) {
 		o.insertCounted(&x, heads)
 		return x.number
 	}
@@ -125,8 +126,8 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 	x.link = link{o.r.nextSequence(), o.expiryOf(side, m.Time)}
 	var newer bufferedRow
 	slack := max(o.q.StreamJoin.Sides[side].Size, o.r.plan.Program.Lateness)
-	x.next = o.seek(side, x.next, plus(m.Time, slack))
-	for limit := plus(x.expiry, slack); x.next.number != 0 && x.next.expiry > limit; {
+	x.next = o.seek(side, x.next, saturatingAdd(m.Time, slack))
+	for limit := saturatingAdd(x.expiry, slack); x.next.number != 0 && x.next.expiry > limit; {
 		ahead, found := o.follow(side, x.next)
 		if x.next = ahead.next; found {
 			newer = ahead
@@ -137,7 +138,7 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 	}
 	o.cell = x.append(o.cell[:0])
 	o.rows.Insert(x.expiry, appendOrdered(o.keyBuffer[:0], x.number), o.cell)
-	o.shortcuts.noteRow(&x)
+	o.shortcuts.adjustForInsert(&x)
 	if newer.number != 0 {
 		newer.next = x.link
 		o.table.Put(o.rowKey(side, newer.link), newer.append(o.cell[:0]))
@@ -148,7 +149,7 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 	return x.number
 }
 
-// insertCounted is insert for a side with a length. It drops the row that leaves the window.
+// insertCounted is insert for a count-based side. It drops the row that leaves the window.
 func (o *joinBuffer) insertCounted(x *bufferedRow, heads [2]link) {
 	cell, _ := o.table.Get(o.lengthKey(x.side))
 	x.number, _ = binary.Uvarint(cell)
@@ -165,7 +166,7 @@ func (o *joinBuffer) insertCounted(x *bufferedRow, heads [2]link) {
 	}
 }
 
-// unlink ends the list of a deleted row, if that was its newest.
+// unlink clears the list head if it points to the deleted row x.
 func (o *joinBuffer) unlink(x *bufferedRow) {
 	if heads := o.heads(x.scope); heads[x.side] == x.link {
 		heads[x.side] = link{}
@@ -175,12 +176,12 @@ func (o *joinBuffer) unlink(x *bufferedRow) {
 
 // advance drops the rows that no future row can match.
 func (o *joinBuffer) advance() bool {
-	if o.shortcuts.expiry <= o.mark {
+	if o.shortcuts.expiry <= o.watermark {
 		o.shortcuts = shortcuts{}
 	}
-	upto := min(o.mark, floor(o.mark, max(1, o.q.evictInterval()))) // an outer join's watermark rises too often to scan each time
+	upto := min(o.watermark, floor(o.watermark, max(1, o.q.evictInterval()))) // an outer join's watermark rises too often to scan each time
 	return o.rows.Fire(upto, func(expiry int64, number, cell []byte) bool {
-		if o.r.full() {
+		if o.r.stepFull() {
 			return false
 		}
 		dec := o.decode(number)

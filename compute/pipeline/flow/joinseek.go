@@ -31,8 +31,8 @@ func (s *shortcuts) set(side int, scope []byte, list []shortcut) {
 	s.byScope[side][string(scope)], s.expiry = list, max(s.expiry, list[0].expiry)
 }
 
-// noteRow corrects the shortcuts that lead past a new row.
-func (s *shortcuts) noteRow(x *bufferedRow) {
+// adjustForInsert lowers the bound earliest of the shortcuts that skip over a new row.
+func (s *shortcuts) adjustForInsert(x *bufferedRow) {
 	list := s.byScope[x.side][string(x.scope)]
 	first := sort.Search(len(list), func(i int) bool { return list[i].expiry <= x.expiry })
 	for i := first; i < len(list) && list[i].earliest > x.Time; i++ {
@@ -43,7 +43,7 @@ func (s *shortcuts) noteRow(x *bufferedRow) {
 // seek skips the leading rows of the current scope's list whose times are later than after. It returns the last of them, or else the head.
 // The argument after is at least the watermark, so the skipped rows have not expired.
 func (o *joinBuffer) seek(side int, head link, after int64) link {
-	if o.hasLength(side) || head.number == 0 || head.expiry <= o.expiryOf(side, after) {
+	if o.isCountBased(side) || head.number == 0 || head.expiry <= o.expiryOf(side, after) {
 		return head
 	}
 	list, last := o.shortcuts.byScope[side][string(o.scope)], shortcut{head, never}

@@ -16,9 +16,9 @@ const (
 	maxStepBytes = 16 << 20 // bytes
 	// overflowFactor is how far the last event of a step may take it beyond its limits. The result still fits into a transaction.
 	overflowFactor = 4
-	// maxReleased replaces overflowFactor*maxStepRows as the limit for rows that come from the state. With a version 1 state, an output rate
+	// maxReleasedRows replaces overflowFactor*maxStepRows as the limit for rows that come from the state. With a version 1 state, an output rate
 	// releases them all at once. Even the largest such state holds fewer rows, and a transaction can take this many.
-	maxReleased = 96_000
+	maxReleasedRows = 96_000
 	// maxStepWork is how many rows and documents a step examines before it yields to the next pipeline. A cell counts as cellWork of them.
 	maxStepWork = 2_000_000
 	cellWork    = 4
@@ -33,22 +33,22 @@ var (
 	errStateFull    = errors.New("the windows of the pipeline are full: group by something with fewer values, make the windows or the lateness shorter, or place the pipeline by key")
 )
 
-// full reports whether the step should end.
-func (r *Run) full() bool {
+// stepFull reports whether the step should end: it has reached a soft limit, has failed or has taken too long.
+func (r *Run) stepFull() bool {
 	return len(r.out.Rows)+len(r.out.Faults) >= maxStepRows || len(r.texts) >= maxStepBytes || r.work >= maxStepWork ||
 		r.memory == nil && r.table.Full() || r.Err() != nil || r.overdue != nil && r.overdue()
 }
 
-// halfOverflowed reports whether the step is halfway to its hard limits.
-func (r *Run) halfOverflowed() bool {
+// halfwayToHardLimit reports whether the step is halfway to its hard limits.
+func (r *Run) halfwayToHardLimit() bool {
 	return len(r.out.Rows) >= overflowFactor*maxStepRows/2 || len(r.texts) >= overflowFactor*maxStepBytes/2 || r.table.DirtyBytes() >= maxDirtyBytes/2
 }
 
-// overflows reports whether a step has exceeded its hard limits, and then fails the current event.
-func overflows(r *Run) bool {
+// failIfOverHardLimit fails the current event if the step has exceeded its hard limits, and reports whether it has.
+func failIfOverHardLimit(r *Run) bool {
 	limit := overflowFactor * maxStepRows
 	if r.releasing {
-		limit = maxReleased
+		limit = maxReleasedRows
 	}
 	if len(r.out.Rows) < limit && len(r.texts) < overflowFactor*maxStepBytes {
 		return false

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// matches holds the partial matches of a pattern, in lists by the join key that the next row must have. A list is named part | join key as JSON | 0 | stage.
+// matches holds the partial matches of a pattern, in lists by the join key that the next row must have. A list is named part |
+// join key as JSON | 0 | stage, where part is the key of PARTITION WITH.
 //
 //	matchSpace | list | number -> a match
 //	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and lets scans skip old tombstones.
@@ -51,8 +52,8 @@ type partialMatch struct {
 	size   int   // of its cell; 0 if it has none yet
 }
 
-// detach returns a copy that does not share the buffer of its row.
-func (p *partialMatch) detach() *partialMatch {
+// clone returns a copy that does not share the buffer of its row.
+func (p *partialMatch) clone() *partialMatch {
 	c := *p
 	c.row = slices.Clone(p.row)
 	return &c
@@ -81,8 +82,8 @@ func (o *matches) listOf(stage int, field *ast.Variable, row []value.Value, firs
 	return o.list, ok
 }
 
-// blank returns a match without rows, in the buffer.
-func (o *matches) blank(m eventMeta) partialMatch {
+// emptyMatch returns a match without rows. It uses the buffer o.row.
+func (o *matches) emptyMatch(m eventMeta) partialMatch {
 	clear(o.row)
 	return partialMatch{eventMeta: m, first: m.Time, row: o.row, due: never}
 }
@@ -122,7 +123,7 @@ func (o *matches) read(list []byte, number uint64, cell []byte) partialMatch {
 	return p
 }
 
-// readByName reads the match with a name, and enters its part.
+// readByName reads a match by its name, and makes its key of PARTITION WITH the current one.
 func (o *matches) readByName(name []byte) partialMatch {
 	_, rest := cutJSON(o.enterPart(name))
 	dec := o.decode(rest)
@@ -135,7 +136,7 @@ func (o *matches) readByName(name []byte) partialMatch {
 // put writes a match, and moves its timer.
 func (o *matches) put(p *partialMatch, queue int, due int64) {
 	if p.queue != queue || p.due != due {
-		o.cancel(p)
+		o.cancelTimer(p)
 		if p.queue, p.due = queue, due; due != never {
 			o.queues[queue].Insert(due, p.name(), nil)
 		}
@@ -149,7 +150,7 @@ func (o *matches) put(p *partialMatch, queue int, due int64) {
 	}
 }
 
-func (o *matches) cancel(p *partialMatch) {
+func (o *matches) cancelTimer(p *partialMatch) {
 	if p.due != never {
 		o.queues[p.queue].Cancel(p.due, p.name())
 	}
@@ -167,8 +168,8 @@ func (o *matches) fits(p *partialMatch) bool {
 	return len(o.cell) <= maxMatchBytes
 }
 
-// enlist adds a match to the end of a list. The caller then calls put.
-func (o *matches) enlist(p *partialMatch, list []byte) {
+// addToList adds a match to the end of a list. The caller then calls put.
+func (o *matches) addToList(p *partialMatch, list []byte) {
 	p.list, p.number, p.size = list, o.r.nextSequence(), 0
 	count, lowest := o.head(list)
 	o.putHead(list, count+1, cmp.Or(lowest, p.number))
@@ -176,14 +177,14 @@ func (o *matches) enlist(p *partialMatch, list []byte) {
 }
 
 func (o *matches) remove(p *partialMatch) {
-	o.cancel(p)
+	o.cancelTimer(p)
 	o.table.Delete(o.matchKey(p.list, p.number))
 	count, lowest := o.head(p.list)
 	o.putHead(p.list, count-1, lowest)
 }
 
-// each visits the matches of a list, oldest first. visit may change or remove its match, which is valid during the call.
-func (o *matches) each(list []byte, visit func(p *partialMatch)) {
+// eachMatch visits the matches of a list, oldest first. visit may change or remove its match, which is valid during the call.
+func (o *matches) eachMatch(list []byte, visit func(p *partialMatch)) {
 	left, lowest := o.head(list)
 	if left == 0 {
 		return
@@ -235,7 +236,7 @@ func (o *matches) allowRestart() {
 func (o *matches) canBegin(expire func(p *partialMatch)) bool {
 	list, begun := o.begun()
 	if begun {
-		o.each(list, expire)
+		o.eachMatch(list, expire)
 		_, begun = o.begun()
 	}
 	return !begun
@@ -246,18 +247,18 @@ func (o *matches) timeout(p *partialMatch) int64 {
 	if o.q.Pattern.Within == 0 {
 		return never
 	}
-	return plus(p.first, o.q.Pattern.Within+1)
+	return saturatingAdd(p.first, o.q.Pattern.Within+1)
 }
 
-// fire calls expire for the matches whose timers are due.
-func (o *matches) fire(expire func(p *partialMatch)) (done bool) {
+// fireTimers calls expire for the matches whose timers are due.
+func (o *matches) fireTimers(expire func(p *partialMatch)) (done bool) {
 	for i := range o.queues { // timeouts come last, because a match can get one when it moves on
-		done = o.queues[(i+1)%len(o.queues)].Fire(o.mark, func(_ int64, name, _ []byte) bool {
+		done = o.queues[(i+1)%len(o.queues)].Fire(o.watermark, func(_ int64, name, _ []byte) bool {
 			p := o.readByName(name)
-			if o.r.full() {
+			if o.r.stepFull() {
 				return false
 			}
-			o.r.isolated(p.Depth, func() { expire(&p) })
+			o.r.isolateFaults(p.Depth, func() { expire(&p) })
 			return true
 		})
 		if !done {
@@ -267,8 +268,8 @@ func (o *matches) fire(expire func(p *partialMatch)) (done bool) {
 	return done
 }
 
-// complete passes on the row of a complete match.
-func (o *matches) complete(p *partialMatch) {
+// emitMatch passes on the row of a complete match.
+func (o *matches) emitMatch(p *partialMatch) {
 	p.row[len(p.row)-1] = value.Int(p.Time)
 	o.r.filterRow(o.q.number, p.row, p.eventMeta)
 }

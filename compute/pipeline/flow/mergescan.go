@@ -10,8 +10,9 @@ import (
 // mergeScanBytes is how far a mergeScan reads ahead, in all its ranges together.
 const mergeScanBytes = 64 << 10
 
-// mergeScan reads several ranges of cells side by side. For each key from a start on, without the prefix of its range, visit gets the
-// ranges that have it, in their order. It stops and returns false when visit returns false.
+// mergeScan does a k-way merge of the key ranges with the given prefixes. Keys are compared without their prefixes, beginning
+// at start. visit gets each key with the cursors of the ranges that contain it, in the order of prefixes. If visit returns
+// false, mergeScan stops and returns false.
 func (o *operatorBase) mergeScan(prefixes [][]byte, start []byte, visit func(key []byte, found []*rangeCursor) bool) bool {
 	var waiting cursorHeap
 	found := make([]*rangeCursor, len(prefixes))

@@ -14,8 +14,8 @@ import (
 // operator is a stateful part of a query. Its state is its cells and its watermark; its other fields are buffers.
 // Queries form no cycles, so a row that an operator emits never comes back to it.
 type operator interface {
-	// take processes a row, which is valid during the call. For a pattern or join, port is the streamReader.stage.
-	take(port int, row []value.Value, m eventMeta)
+	// processRow handles one input row, which is valid during the call. For a pattern or join, port is the streamReader.stage.
+	processRow(port int, row []value.Value, m eventMeta)
 	// advance does what is due at the operator's watermark. It returns false if the step became full first.
 	advance() (done bool)
 	// deadline returns a lower bound of the watermark at which advance emits a row, or never.
@@ -34,24 +34,24 @@ const (
 	rateSlot    = 'r'
 )
 
-// operatorBase is what all operators have.
+// operatorBase holds the fields that all operators share.
 type operatorBase struct {
 	r      *Run
 	q      *query
 	table  *state.Table
 	slot   byte
-	prefix []byte // of its cells: the id of the query, and the slot
+	prefix []byte // the key prefix of its cells: the id of the query, and the slot
 
-	mark     int64 // its watermark, which never falls
-	interval int64 // mark is rounded down to a multiple of it; 0 if time does not matter to the operator
-	lag      int64 // how far mark stays behind the watermark of the inputs
-	pending  bool  // advance has to be called
+	watermark int64 // never falls
+	interval  int64 // watermark is rounded down to a multiple of this; 0 if time does not matter to the operator
+	lag       int64 // how far watermark stays behind that of the inputs
+	pending   bool  // advance has to be called
 
 	keyBuffer, cell []byte // for the key and the value that are being built
 }
 
-func newBase(r *Run, q *query, slot byte) operatorBase {
-	return operatorBase{r: r, q: q, table: r.table, slot: slot, prefix: append(r.chains[q.number].prefix(), slot), mark: math.MinInt64, lag: q.lag,
+func newOperatorBase(r *Run, q *query, slot byte) operatorBase {
+	return operatorBase{r: r, q: q, table: r.table, slot: slot, prefix: append(r.chains[q.number].prefix(), slot), watermark: math.MinInt64, lag: q.lag,
 		keyBuffer: make([]byte, 0, 256)}
 }
 
@@ -69,7 +69,7 @@ func (o *operatorBase) timers(space ...byte) state.Timers {
 
 // appendPart appends the current key of PARTITION WITH, which is empty for other queries.
 func (o *operatorBase) appendPart(key []byte) []byte {
-	if o.q.keyed() {
+	if o.q.isPartitioned() {
 		key = append(key, o.r.part...)
 	}
 	return append(key, 0)
@@ -95,10 +95,10 @@ func (o *operatorBase) decode(cell []byte) decoder { return decoder{cell, &o.r.d
 // wake asks for a call of advance before the next event, even if the watermark stays.
 func (o *operatorBase) wake() { o.pending, o.r.woken = true, true }
 
-// raise moves the operator's watermark, given that of its inputs.
-func (o *operatorBase) raise(watermark int64) {
-	if watermark = plus(watermark, -o.lag); o.interval > 0 && watermark >= plus(o.mark, o.interval) {
-		o.mark, o.pending = floor(watermark, o.interval), true
+// raiseWatermark moves the operator's watermark, given that of its inputs.
+func (o *operatorBase) raiseWatermark(watermark int64) {
+	if watermark = saturatingAdd(watermark, -o.lag); o.interval > 0 && watermark >= saturatingAdd(o.watermark, o.interval) {
+		o.watermark, o.pending = floor(watermark, o.interval), true
 	}
 }
 
@@ -108,7 +108,7 @@ func (o *operatorBase) firstTimer(timers state.Timers) int64 {
 	if !ok || at > never-o.interval {
 		return never
 	}
-	return floor(plus(max(at, plus(o.mark, 1)), o.interval-1), o.interval)
+	return floor(saturatingAdd(max(at, saturatingAdd(o.watermark, 1)), o.interval-1), o.interval)
 }
 
 // chain holds the operators of a query. Each is nil if the query does not need it, and a reorder buffer stands in for the first one.
@@ -128,24 +128,24 @@ func (c *chain) prefix() []byte { return binary.AppendUvarint(nil, c.id) }
 func (c *chain) build(r *Run, q *query) {
 	switch {
 	case q.branches:
-		c.source = newBranchingPattern(newBase(r, q, sourceSlot))
+		c.source = newBranchingPattern(newOperatorBase(r, q, sourceSlot))
 	case q.Pattern != nil:
-		c.source = newPattern(newBase(r, q, sourceSlot))
+		c.source = newPattern(newOperatorBase(r, q, sourceSlot))
 	case q.StreamJoin != nil:
-		c.source = newStreamJoin(newBase(r, q, sourceSlot))
+		c.source = newStreamJoin(newOperatorBase(r, q, sourceSlot))
 	}
 	if q.Window != nil {
-		c.window = newWindow(newWindowBase(newBase(r, q, windowSlot)))
+		c.window = newWindow(newWindowBase(newOperatorBase(r, q, windowSlot)))
 	}
 	switch {
 	case q.Rate == nil:
 	case q.Rate.Events:
-		c.rate = newRowRate(newBase(r, q, rateSlot))
+		c.rate = newRowRate(newOperatorBase(r, q, rateSlot))
 	default:
-		c.rate = newTimeRate(newBase(r, q, rateSlot))
+		c.rate = newTimeRate(newOperatorBase(r, q, rateSlot))
 	}
 	c.all = slices.DeleteFunc([]operator{c.source, c.window, c.rate}, func(o operator) bool { return o == nil })
-	c.addReorder(r, q)
+	c.addReorderBuffer(r, q)
 }
 
 func newWindow(g windowBase) operator {
@@ -155,11 +155,11 @@ func newWindow(g windowBase) operator {
 	case pipeline.Hopping:
 		return newHoppingWindow(g)
 	case pipeline.Batch:
-		return newBatch(g)
+		return newBatchWindow(g)
 	case pipeline.Running:
 		return &runningTotals{g}
 	case pipeline.Session:
-		return newSessions(g)
+		return newSessionWindow(g)
 	}
 	if tracksDepartures(g.q.Window) {
 		return newExpiringWindow(g)
@@ -172,11 +172,11 @@ func (q *query) stateful() bool {
 	return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
 }
 
-// keyed reports whether a query is inside PARTITION WITH.
-func (q *query) keyed() bool { return len(q.Parts) > 0 }
+// isPartitioned reports whether a query is inside PARTITION WITH.
+func (q *query) isPartitioned() bool { return len(q.Parts) > 0 }
 
-// timeless reports whether the windows of the query are never closed by the passing of time.
-func (q *query) timeless() bool {
+// ignoresTime reports whether the windows of the query are never closed by the passing of time.
+func (q *query) ignoresTime() bool {
 	return q.Window.Kind == pipeline.Batch || q.Window.Kind == pipeline.LastRows || q.Window.Kind == pipeline.Running
 }
 
@@ -193,8 +193,8 @@ func floor(at, size int64) int64 {
 	return at - ((at%size)+size)%size
 }
 
-// plus adds a duration to a time, and stops at the ends of the range, since events can have any time.
-func plus(at, duration int64) int64 {
+// saturatingAdd adds a duration to a time, and clamps on overflow, since events can have any time.
+func saturatingAdd(at, duration int64) int64 {
 	switch sum := at + duration; {
 	case duration > 0 && sum < at:
 		return math.MaxInt64

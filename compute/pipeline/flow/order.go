@@ -25,7 +25,7 @@ func (p *Plan) MergeTimes(events []Event) []int64 {
 	for i := len(events) - 1; i >= 0; i-- {
 		e := &events[i]
 		at, ok := e.Time, true
-		if input.Time >= 0 || at == 0 || at > min(following, e.At) || plus(at, inOrderMs) < following {
+		if input.Time >= 0 || at == 0 || at > min(following, e.At) || saturatingAdd(at, inOrderMs) < following {
 			at, ok = e.clockTime(input, row)
 		}
 		if !ok {
@@ -47,7 +47,7 @@ func (p *Plan) mergesByEventTime() bool {
 		return false
 	}
 	for i := range p.queries {
-		if q := &p.queries[i]; q.reorders || q.Pattern != nil || q.StreamJoin != nil || q.Window != nil && !q.timeless() {
+		if q := &p.queries[i]; q.reorders || q.Pattern != nil || q.StreamJoin != nil || q.Window != nil && !q.ignoresTime() {
 			return true
 		}
 	}

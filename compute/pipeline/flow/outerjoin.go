@@ -6,18 +6,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In language 2 an outer join emits a row with nulls only when no partner can come any more. Until its first partner, a row of an outer side has
+// In language 2, an outer join emits a null-padded row only when no partner can arrive any more. Until its first partner
+// arrives, a row of an outer side has this cell:
 //
 //	unmatchedSpace: a timer (when it leaves its window, part | side | link.number) -> depth | fields
 //
-// A row leaves a window with a length when another displaces it, so its timer never fires.
+// In a count-based window the timer never fires, because a row leaves only when another displaces it.
 const unmatchedSpace = 'u'
 
-// waits reports whether the rows of a side wait for a partner.
-func (o *streamJoin) waits(side int) bool { return o.q.language2 && o.q.StreamJoin.Sides[side].Outer }
+// waitsForPartner reports whether the rows of a side wait for a partner.
+func (o *streamJoin) waitsForPartner(side int) bool {
+	return o.q.language2 && o.q.StreamJoin.Sides[side].Outer
+}
 
 func (o *streamJoin) unmatchedTimer(side int, number uint64, at int64) (due int64, key []byte) {
-	if due = never; !o.hasLength(side) {
+	if due = never; !o.isCountBased(side) {
 		due = o.expiryOf(side, at)
 	}
 	return due, appendOrdered(append(o.appendPart(o.keyBuffer[:0]), byte(side)), number)
@@ -25,10 +28,10 @@ func (o *streamJoin) unmatchedTimer(side int, number uint64, at int64) (due int6
 
 // trackPartners updates the unmatched rows after the current row has found its partners. number is 0 if that row is not buffered.
 func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
-	for i := 0; i < len(o.found) && o.waits(1-side); i++ {
-		o.unmatched.Cancel(o.unmatchedTimer(1-side, o.found[i].number, o.found[i].Time))
+	for i := 0; i < len(o.partners) && o.waitsForPartner(1-side); i++ {
+		o.unmatched.Cancel(o.unmatchedTimer(1-side, o.partners[i].number, o.partners[i].Time))
 	}
-	if len(o.found) > 0 || !o.waits(side) {
+	if len(o.partners) > 0 || !o.waitsForPartner(side) {
 		return
 	}
 	if o.cell = appendRow(append(o.cell[:0], m.Depth), o.fieldsOf(side)); number == 0 {
@@ -40,9 +43,9 @@ func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
 	o.unmatched.Insert(due, key, o.cell)
 }
 
-// emitDisplaced emits the row that has just left a window with a length, if it had no partner. number is the link.number of the arriving row.
+// emitDisplaced emits the row that has just left a count-based window, if it had no partner. number is the link.number of the arriving row.
 func (o *streamJoin) emitDisplaced(side int, number uint64, at int64) {
-	if length := uint64(o.q.StreamJoin.Sides[side].Size); o.waits(side) && o.hasLength(side) && number > length {
+	if length := uint64(o.q.StreamJoin.Sides[side].Size); o.waitsForPartner(side) && o.isCountBased(side) && number > length {
 		due, key := o.unmatchedTimer(side, number-length, at)
 		if cell, found := o.unmatched.Get(due, key); found {
 			o.unmatched.Cancel(due, key)
@@ -57,14 +60,14 @@ func (o *streamJoin) emitUnmatched(side int, cell []byte, at int64) {
 	clear(o.joined)
 	dec.row(o.fieldsOf(side))
 	o.joined[len(o.joined)-1] = value.Int(at)
-	o.r.isolated(m.Depth, func() { o.r.filterRow(o.q.number, o.joined, m) })
+	o.r.isolateFaults(m.Depth, func() { o.r.filterRow(o.q.number, o.joined, m) })
 }
 
 // advance emits the rows whose windows have passed without a partner. Like other results of windows they get the last millisecond as their time,
 // so later queries need not wait for them.
 func (o *streamJoin) advance() bool {
-	return o.unmatched.Fire(o.mark, func(due int64, key, cell []byte) bool {
-		if o.r.full() {
+	return o.unmatched.Fire(o.watermark, func(due int64, key, cell []byte) bool {
+		if o.r.stepFull() {
 			return false
 		}
 		dec := o.decode(o.enterPart(key))
@@ -74,7 +77,7 @@ func (o *streamJoin) advance() bool {
 }
 
 func (o *streamJoin) deadline() int64 {
-	if !o.waits(0) && !o.waits(1) {
+	if !o.waitsForPartner(0) && !o.waitsForPartner(1) {
 		return never
 	}
 	return o.firstTimer(o.unmatched)

@@ -10,7 +10,7 @@ import (
 // pattern matches stages of one row each. A partial match is in a list of the stage that it waits for. If that stage is a NOT ... FOR (an absence)
 // that ends before the match times out, the match is also in the stage's timer queue, which the watermark fires.
 // A row for the next stage that is later than the period ends the absence without waiting for the watermark.
-// It finds the matches of its part through a second timer:
+// It finds the matches of its part (its key of PARTITION WITH) through a second timer:
 //
 //	absenceSpace | stage | part: a timer (the end of the period, list | number)
 type pattern struct{ matches }
@@ -27,7 +27,7 @@ func (q *query) cannotComplete(p *partialMatch, stage int, at int64) bool {
 	return q.tooLate(p, at) && !complete
 }
 
-func (o *pattern) take(stage int, row []value.Value, m eventMeta) {
+func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
 	if stage == 0 {
 		o.begin(row, m)
 		return
@@ -43,20 +43,20 @@ func (o *pattern) take(stage int, row []value.Value, m eventMeta) {
 	if waiting, _ := o.head(list); waiting == 0 { // the usual case, which should not allocate
 		return
 	}
-	o.each(bytes.Clone(list), func(p *partialMatch) {
+	o.eachMatch(bytes.Clone(list), func(p *partialMatch) {
 		switch {
 		case o.q.cannotComplete(p, stage, m.Time):
 			o.drop(p)
 		case m.Time < p.Time || s.Absent > 0 && m.Time >= p.Time+s.Absent: // outside the period of this match
-		case o.r.failed != nil || !o.extend(p, row): // the row does not meet the condition
+		case o.r.rowErr != nil || !o.extend(p, row): // the row does not meet the condition
 		case s.Absent > 0:
 			o.drop(p)
 		default:
-			o.leave(p)
+			o.removeWaiting(p)
 			depth := max(p.Depth, m.Depth)
 			p.eventMeta = m
 			p.Depth = depth
-			o.proceed(p)
+			o.advanceStage(p)
 		}
 	})
 }
@@ -68,9 +68,9 @@ func (o *pattern) begin(row []value.Value, m eventMeta) {
 			o.drop(p)
 		}
 	})
-	if p := o.blank(m); canBegin && o.extend(&p, row) && o.r.failed == nil {
+	if p := o.emptyMatch(m); canBegin && o.extend(&p, row) && o.r.rowErr == nil {
 		o.setBegun(nil)
-		if o.proceed(&p); o.r.failed != nil {
+		if o.advanceStage(&p); o.r.rowErr != nil {
 			o.allowRestart()
 		}
 	}
@@ -85,31 +85,31 @@ func (o *pattern) extend(p *partialMatch, row []value.Value) bool {
 	return test == nil || test(o.r.env, p.row)
 }
 
-// proceed emits a match that has passed its last stage, or makes it wait for the next one.
-func (o *pattern) proceed(p *partialMatch) {
+// advanceStage emits a match that has passed its last stage, or makes it wait for the next one.
+func (o *pattern) advanceStage(p *partialMatch) {
 	if p.stage++; p.stage == len(o.q.stages) {
-		o.complete(p)
+		o.emitMatch(p)
 		return
 	}
 	s := &o.q.Pattern.Stages[p.stage]
 	if list, ok := o.listOf(p.stage, s.EarlierField, p.row, 0); (ok || s.Absent > 0) && o.fits(p) {
-		o.wait(p, list)
+		o.storeWaiting(p, list)
 	} else {
 		o.allowRestart()
 	}
 }
 
-// wait stores a match.
-func (o *pattern) wait(p *partialMatch, list []byte) {
-	o.enlist(p, list)
+// storeWaiting stores a match in the list of the stage that it waits for, and sets its timers.
+func (o *pattern) storeWaiting(p *partialMatch, list []byte) {
+	o.addToList(p, list)
 	absent := o.q.Pattern.Stages[p.stage].Absent
-	if end := plus(p.Time, absent); absent > 0 && end < o.timeout(p) {
+	if end := saturatingAdd(p.Time, absent); absent > 0 && end < o.timeout(p) {
 		o.put(p, p.stage, end)
 	} else {
 		o.put(p, 0, o.timeout(p))
 	}
 	if o.hasSecondTimer(p) {
-		o.absences(p.stage).Insert(p.due, p.name(), nil)
+		o.absenceTimers(p.stage).Insert(p.due, p.name(), nil)
 	}
 }
 
@@ -117,14 +117,14 @@ func (o *pattern) hasSecondTimer(p *partialMatch) bool {
 	return p.queue > 0 && p.stage < len(o.q.stages)-1
 }
 
-func (o *pattern) absences(stage int) state.Timers {
+func (o *pattern) absenceTimers(stage int) state.Timers {
 	return o.timers(o.appendPart(appendOrdered([]byte{absenceSpace}, uint64(stage)))...)
 }
 
-// leave is the inverse of wait.
-func (o *pattern) leave(p *partialMatch) {
+// removeWaiting undoes storeWaiting.
+func (o *pattern) removeWaiting(p *partialMatch) {
 	if o.hasSecondTimer(p) {
-		timers := o.absences(p.stage)
+		timers := o.absenceTimers(p.stage)
 		timers.Cancel(p.due, p.name())
 		// This moves the lower bound of the part's timers on, and deletes it after the last one.
 		timers.Fire(p.due, func(int64, []byte, []byte) bool { return false })
@@ -134,21 +134,21 @@ func (o *pattern) leave(p *partialMatch) {
 
 // drop removes a match that has failed.
 func (o *pattern) drop(p *partialMatch) {
-	o.leave(p)
+	o.removeWaiting(p)
 	o.allowRestart()
 }
 
 // passAbsences advances the current part's matches whose NOT ... FOR period has ended by the time at.
 func (o *pattern) passAbsences(stage int, at int64) {
 	part := o.r.part
-	o.absences(stage).Fire(at, func(end int64, name, _ []byte) bool {
+	o.absenceTimers(stage).Fire(at, func(end int64, name, _ []byte) bool {
 		p := o.readByName(name)
 		if !o.r.canWrite() {
 			return false
 		}
 		o.remove(&p)
 		p.Time = end
-		o.r.isolated(p.Depth, func() { o.proceed(&p) })
+		o.r.isolateFaults(p.Depth, func() { o.advanceStage(&p) })
 		return true
 	})
 	o.r.part = part
@@ -156,13 +156,13 @@ func (o *pattern) passAbsences(stage int, at int64) {
 
 // advance drops the matches that are too old, and advances those whose NOT ... FOR period has ended without a matching row.
 func (o *pattern) advance() bool {
-	return o.fire(func(p *partialMatch) {
+	return o.fireTimers(func(p *partialMatch) {
 		if p.queue == 0 {
 			o.drop(p)
 			return
 		}
 		p.Time = p.due
-		o.leave(p)
-		o.proceed(p)
+		o.removeWaiting(p)
+		o.advanceStage(p)
 	})
 }

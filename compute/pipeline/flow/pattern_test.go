@@ -71,16 +71,16 @@ INSERT INTO open SELECT a.door AS door, eventTimestamp() AS at FROM EVERY (a=s[s
 		got = append(got, rows...)
 		run, _ = plan.Resume(run.State())
 	}
-	if len(got) > 0 || run.Wait() == 0 {
-		t.Errorf("too early: %q, %d", got, run.Wait())
+	if len(got) > 0 || run.MillisUntilDue() == 0 {
+		t.Errorf("too early: %q, %d", got, run.MillisUntilDue())
 	}
 	rows, _ := do(run, 18_000)
 	if want := []string{`open{"at":18000,"door":"b"}`}; !slices.Equal(rows, want) {
 		t.Errorf("%q", rows)
 	}
 	rows, _ = do(run, 40_000)
-	if want := []string{`open{"at":28000,"door":"c"}`}; !slices.Equal(rows, want) || run.Wait() != 0 || len(run.State()) > 100 {
-		t.Errorf("%q, then %d", rows, run.Wait())
+	if want := []string{`open{"at":28000,"door":"c"}`}; !slices.Equal(rows, want) || run.MillisUntilDue() != 0 || len(run.State()) > 100 {
+		t.Errorf("%q, then %d", rows, run.MillisUntilDue())
 	}
 }
 

@@ -41,9 +41,9 @@ func (q *query) periodDocuments(r *Run, row []value.Value) (out []value.Value, o
 		if len(out) > maxJoinMatches {
 			r.fail(fmt.Errorf("a row of %s meets more than %d documents of %s: make WITHIN shorter, or the unit after PER longer", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
 		}
-		return r.failed == nil
+		return r.rowErr == nil
 	}
-	for next != "" && r.failed == nil {
+	for next != "" && r.rowErr == nil {
 		after := value.String(next)
 		next = ""
 		indexed, err := r.tables.find(q.Join.Table.Target, KeysAfter, after, visit)

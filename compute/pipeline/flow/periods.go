@@ -16,10 +16,10 @@ func (q *query) period(at int64) (start, end int64) {
 func (q *query) periodNumber(at int64) (number int64) {
 	w, local := q.Window, at
 	if w.Zone != nil {
-		local = plus(at, zoneOffset(w.Zone, at))
+		local = saturatingAdd(at, zoneOffset(w.Zone, at))
 	}
 	if w.Months == 0 {
-		number = floorDivide(plus(local, -w.Offset), cmp.Or(w.Hop, w.Size))
+		number = floorDivide(saturatingAdd(local, -w.Offset), cmp.Or(w.Hop, w.Size))
 	} else {
 		year, month, _ := time.UnixMilli(local).UTC().Date()
 		number = floorDivide(int64(year-1970)*12+int64(month-time.January), w.Months)

@@ -21,7 +21,7 @@ type Plan struct {
 	triggers     []trigger
 	queries      []query
 	layout       uint64 // a hash of the layout of its states
-	fingerprint  uint64 // of its states, see namedFingerprint
+	fingerprint  uint64 // stored with each state; see namedFingerprint
 }
 
 // query is a compiled query.
@@ -37,10 +37,10 @@ type query struct {
 	unique         closure.Eval    // the unique key of a window; nil for none
 	on             closure.Test    // the condition of the join
 	stages         []closure.Test  // the condition of each pattern stage; nil for none
-	branches       bool            // see branch.go
+	branches       bool            // its pattern needs the operator branchingPattern
 	common         *ast.Variable   // the field by which branching matches are indexed
 	sides          [2]closure.Test // the filter of each joined stream; nil for none
-	next           []streamReader  // the readers of Into
+	downstream     []streamReader  // the readers of Into
 	number         int             // its index in Plan.queries
 	identity       identity        // of a stateful query
 	lag            int64           // how far rows from other queries may lag behind the clock, in milliseconds
@@ -48,7 +48,7 @@ type query struct {
 	patternLag     int64           // the part of ownLag that rows have when they reach its window
 }
 
-// Compile prepares a program.
+// Compile turns a checked program into a Plan.
 func Compile(program *pipeline.Program) (*Plan, error) {
 	p := &Plan{Program: program, queries: make([]query, len(program.Queries))}
 	for i, source := range program.Queries {
@@ -56,7 +56,7 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 		q.number = i
 		err := q.compile(&p.shape, source)
 		if err == nil {
-			q.next, err = p.readers(source.Into)
+			q.downstream, err = p.readers(source.Into)
 		}
 		if err != nil {
 			return nil, err
@@ -143,7 +143,7 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 		if s.JoinField != nil {
 			fmt.Fprintf(h, " %d %d", s.JoinField.ID, s.EarlierField.ID)
 		}
-		if branches(q.Pattern) {
+		if isBranching(q.Pattern) {
 			fmt.Fprintf(h, " %d %d %s %t %t %t", s.Min, s.Max, s.Pair, s.Never, q.Pattern.Adjacent, q.Pattern.Restarts)
 		}
 	}
@@ -196,7 +196,7 @@ func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 // streamReader is a query that reads a stream, as its input or as a stage of its pattern.
 type streamReader struct {
 	query, stage int
-	part         closure.Eval   // computes the key of PARTITION WITH; nil when a row keeps its key
+	partitionKey closure.Eval   // computes the key of PARTITION WITH; nil when a row keeps its key
 	faults       []streamReader // the readers of the stream's Faults
 }
 
@@ -221,7 +221,7 @@ func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) 
 		reader := streamReader{query: i, faults: faults}
 		for _, part := range q.Parts {
 			if part.Stream == stream && part.Key != nil {
-				if reader.part, err = compilerFor(&p.shape, stream.Row).Eval(part.Key); err != nil {
+				if reader.partitionKey, err = compilerFor(&p.shape, stream.Row).Eval(part.Key); err != nil {
 					return nil, err
 				}
 			}
@@ -241,7 +241,7 @@ func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) 
 				add(asLeft - side)
 			}
 		}
-		if branches(q.Pattern) {
+		if isBranching(q.Pattern) {
 			if stage := slices.IndexFunc(q.Pattern.Stages, func(s pipeline.Stage) bool { return s.From == stream }); stage >= 0 {
 				add(stage) // it stands for all stages that read the stream
 			}
@@ -343,7 +343,7 @@ func (q *query) compileKey(input *closure.Compiler, source *pipeline.Query) (err
 }
 
 func (q *query) compilePattern(input *closure.Compiler, p *pipeline.Pattern) (err error) {
-	if q.branches = branches(p); q.branches {
+	if q.branches = isBranching(p); q.branches {
 		q.common = commonField(p)
 	}
 	q.stages = make([]closure.Test, len(p.Stages))

@@ -12,7 +12,7 @@ const (
 	minPrefetchEvents = 4096
 )
 
-// missCount is a reading of the counters from which the rate of cache misses follows.
+// missCount is a snapshot of the counters from which the cache miss rate is computed.
 type missCount struct {
 	misses int
 	events uint64
@@ -42,7 +42,7 @@ func (r *Run) prefetch(events []Event) {
 		}
 	}
 	r.table.Prefetch(keys.keys)
-	r.failed = nil
+	r.rowErr = nil
 }
 
 // keyList holds copies of keys.
@@ -61,8 +61,9 @@ func (l *keyList) add(key []byte) {
 	}
 }
 
+// collectKeys adds to keys the first state key that the reader's operator will need for each event of an input.
 func (reader *streamReader) collectKeys(r *Run, input int, events []Event, keys *keyList) {
-	q, op, row := &r.plan.queries[reader.query], r.chains[reader.query].source, r.rows[input]
+	q, op, row := &r.plan.queries[reader.query], r.chains[reader.query].source, r.inputRows[input]
 	if reader.stage == asInput {
 		op = r.chains[reader.query].window
 	}
@@ -74,9 +75,9 @@ func (reader *streamReader) collectKeys(r *Run, input int, events []Event, keys 
 		if events[i].Input != input {
 			continue
 		}
-		r.failed, r.allocated = nil, 0
+		r.rowErr, r.allocated = nil, 0
 		at, hasRow, err := events[i].decode(r.plan.Inputs[input], row)
-		if err != nil || !hasRow || reader.part != nil && !reader.enterPart(r, row) {
+		if err != nil || !hasRow || reader.partitionKey != nil && !reader.enterPart(r, row) {
 			continue
 		}
 		if reader.stage != asInput || q.filter == nil || q.filter(r.env, row) {
@@ -110,7 +111,7 @@ func (o *windowBase) groupKeyOf(row []value.Value) []byte {
 }
 
 func (o *runningTotals) firstKey(_ int, row []value.Value, _ int64) []byte { return o.groupKeyOf(row) }
-func (o *sessions) firstKey(_ int, row []value.Value, _ int64) []byte      { return o.groupKeyOf(row) }
+func (o *sessionWindow) firstKey(_ int, row []value.Value, _ int64) []byte { return o.groupKeyOf(row) }
 func (o *frames) firstKey(_ int, row []value.Value, _ int64) []byte        { return o.groupKeyOf(row) }
 
 func (o *tumblingWindow) firstKey(_ int, row []value.Value, at int64) []byte {

@@ -23,12 +23,13 @@ const (
 // Revision marks a provisional row, or the one that finalizes it.
 type Revision struct {
 	Kind RevisionKind
-	ID   string // of the query, window and group; unique within the partition
+	ID   string // identifies the query, window and group; unique within the partition
 }
 
 // previewer is a window that can emit provisional rows.
 type previewer interface {
-	// preview emits them for the windows that a watermark would close, once for each group. It returns false if the step became full first.
+	// preview emits provisional rows, once for each group, for the windows that the watermark mark would close. It returns false if
+	// the step reached its size limits first.
 	preview(mark int64) (done bool)
 }
 
@@ -42,7 +43,7 @@ func (q *query) canPreview() bool {
 // It emits them for the windows that would close if the input were complete up to Step.UptoAt minus Program.Provisional.
 func (s *Step) preview(r *Run) (done bool) {
 	assumed := s.UptoAt - r.plan.Program.Provisional
-	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.vouched >= assumed {
+	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.completeUpto >= assumed {
 		return true
 	}
 	c := r.clocks
@@ -51,7 +52,7 @@ func (s *Step) preview(r *Run) (done bool) {
 	for i := range r.chains {
 		for _, op := range r.chains[i].all {
 			o := op.base()
-			if window, ok := op.(previewer); ok && o.q.canPreview() && !window.preview(plus(c.watermark(o.q.upstream), -o.lag)) {
+			if window, ok := op.(previewer); ok && o.q.canPreview() && !window.preview(saturatingAdd(c.watermark(o.q.upstream), -o.lag)) {
 				return false
 			}
 		}
@@ -61,8 +62,8 @@ func (s *Step) preview(r *Run) (done bool) {
 
 // groupPosition is a place in the order in which a tumbling or hopping query emits its groups.
 type groupPosition struct {
-	window int64 // the end of a tumbling window, or the number of a hopping one
-	scope  []byte
+	window int64  // the end of a tumbling window, or the number of a hopping one
+	scope  []byte // the encoded group key
 }
 
 func (p groupPosition) append(b []byte) []byte {
@@ -97,7 +98,7 @@ func (o *operatorBase) putPosition(space byte, at groupPosition) {
 	o.table.Put(o.key(space), at.append(nil))
 }
 
-// previews remembers the provisional rows of a window until they are finalized, also by a later program without @App:provisional.
+// previews remembers a window's provisional rows until they are finalized. That happens even if the program is redeployed without @App:provisional.
 //
 //	previewedSpace              -> the groupPosition at which previews continue; absent once all are finalized
 //	previewSpace | groupPosition -> the query's stream | its key field | time, depth | the row as JSON
@@ -172,7 +173,7 @@ func withStepText(r *Run, row Row) Row {
 
 func (o *tumblingWindow) preview(mark int64) (done bool) {
 	next, moved := o.position(previewedSpace), false
-	next.skipTo(plus(o.mark, 1))
+	next.skipTo(saturatingAdd(o.watermark, 1))
 	done = true
 	o.scan(o.key(groupSpace), next.append(nil), func(key, cell []byte) bool {
 		dec := o.decode(key)
@@ -180,7 +181,7 @@ func (o *tumblingWindow) preview(mark int64) (done bool) {
 		if at.window > mark {
 			return false
 		}
-		if done = !o.r.full(); done {
+		if done = !o.r.stepFull(); done {
 			o.previews.emit(at, func() { o.emit(at.scope, o.load(cell), o.start(at.window, at.scope), at.window-1) })
 			next, moved = groupPosition{at.window, append(bytes.Clone(at.scope), 0)}, true
 		}

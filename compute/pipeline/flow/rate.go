@@ -28,7 +28,7 @@ func (d *decoder) delayedRow() delayedRow {
 
 // rate is the common part of rowRate and timeRate, which throttle a query's results (OUTPUT ... EVERY).
 // The rows of a period have sequence numbers, and leave in that order.
-// All rates but ALL keep one row for each group:
+// All rates but ALL keep one row for each group. Below, part is the key of PARTITION WITH:
 //
 //	indexSpace | period | part | group -> the number of its row
 type rate struct{ operatorBase }
@@ -39,7 +39,7 @@ func (o *rate) indexKey(period int64, group []byte) []byte {
 	return append(o.appendPart(state.AppendTime(o.key(indexSpace), period)), group...)
 }
 
-// admit takes a row into a period. The caller stores cell under the sequence number, which is nil if the row is dropped.
+// admit adds a row to a period. The caller stores cell under the sequence number. Both are nil if the row is dropped.
 func (o *rate) admit(period int64, row []value.Value, m eventMeta) (number, cell []byte) {
 	kind, x := o.q.Rate.Kind, delayedRow{o.r.group, m, row}
 	if kind != pipeline.RateAll {
@@ -84,7 +84,7 @@ func (o *rate) emit(cell []byte, at int64) {
 	dec := o.decode(cell)
 	if x := dec.delayedRow(); len(x.row) > 0 {
 		x.Time = at
-		o.r.isolated(x.Depth, func() { o.r.emit(o.q.number, x.row, x.eventMeta) })
+		o.r.isolateFaults(x.Depth, func() { o.r.emit(o.q.number, x.row, x.eventMeta) })
 	}
 }
 
@@ -103,14 +103,14 @@ func newRowRate(base operatorBase) *rowRate {
 	return o
 }
 
-func (o *rowRate) take(_ int, row []value.Value, m eventMeta) {
+func (o *rowRate) processRow(_ int, row []value.Value, m eventMeta) {
 	b := o.batches.open(m.Time)
 	number, cell := o.admit(int64(b.id), row, m)
 	if number != nil {
 		o.table.Put(o.batches.memberKey(b, number), cell)
 	}
-	if b.last = m.Time; o.r.failed == nil {
-		o.batches.atOnce = o.r.memory != nil // a version 1 state has no form for a period that is partly emitted
+	if b.last = m.Time; o.r.rowErr == nil {
+		o.batches.mustReleaseAtOnce = o.r.memory != nil // a version 1 state has no form for a period that is partly emitted
 		o.batches.countRow(b, o.q.Rate.Every)
 	} else if number != nil {
 		o.batches.store(b)
@@ -138,8 +138,8 @@ func newTimeRate(base operatorBase) *timeRate {
 	return &timeRate{rate{base}, base.timers(rowSpace)}
 }
 
-func (o *timeRate) take(_ int, row []value.Value, m eventMeta) {
-	end := plus(max(floor(m.Time, o.interval), o.mark), o.interval) // a late row counts towards the first open period
+func (o *timeRate) processRow(_ int, row []value.Value, m eventMeta) {
+	end := saturatingAdd(max(floor(m.Time, o.interval), o.watermark), o.interval) // a late row counts towards the first open period
 	if number, cell := o.admit(end, row, m); number != nil {
 		o.put(end, number, cell)
 	}
@@ -164,29 +164,29 @@ func (o *timeRate) scheduleSnapshot(end int64, required bool) {
 	}
 }
 
-// maxRepeatedSnapshots keeps one event of long ago from causing a snapshot for each period since.
+// maxRepeatedSnapshots keeps a single very old event from causing a snapshot for every period since then.
 const maxRepeatedSnapshots = 10_000
 
 // nextSnapshot returns the first period without rows, from end on, that gets a snapshot. Language 1 skips to the watermark, so its
 // results depend on how far that jumps.
 func (o *timeRate) nextSnapshot(end int64) int64 {
-	if o.q.language2 && plus(end, maxRepeatedSnapshots*o.interval) >= o.mark {
+	if o.q.language2 && saturatingAdd(end, maxRepeatedSnapshots*o.interval) >= o.watermark {
 		return end
 	}
-	return max(end, o.mark)
+	return max(end, o.watermark)
 }
 
 func (o *timeRate) latestKey(group []byte) []byte {
 	return append(o.appendPart(o.key(groupSpace)), group...)
 }
 
-// mustPause is Run.full, but always false for SNAPSHOT in a version 1 state, which cannot represent a partly emitted snapshot.
+// mustPause is Run.stepFull, but always false for SNAPSHOT in a version 1 state, which cannot represent a partly emitted snapshot.
 func (o *timeRate) mustPause() bool {
-	return o.r.full() && (o.r.memory == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
+	return o.r.stepFull() && (o.r.memory == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
 }
 
 func (o *timeRate) advance() bool {
-	return o.rows.Fire(o.mark, func(end int64, key, cell []byte) bool {
+	return o.rows.Fire(o.watermark, func(end int64, key, cell []byte) bool {
 		if o.mustPause() {
 			return false
 		}
@@ -209,9 +209,9 @@ func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 		if o.q.language2 {
 			o.r.out.Faults = append(o.r.out.Faults, Fault{Event: -1, Err: fmt.Errorf(
 				"OUTPUT SNAPSHOT into %s skips the periods without rows from the event time %d on: they begin more than %d periods behind the watermark %d",
-				o.q.Into.Name, end-o.interval, maxRepeatedSnapshots, o.mark)})
+				o.q.Into.Name, end-o.interval, maxRepeatedSnapshots, o.watermark)})
 		}
-		o.scheduleSnapshot(o.mark, false)
+		o.scheduleSnapshot(o.watermark, false)
 		return true
 	}
 	done = true
@@ -223,7 +223,7 @@ func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 		}
 		return done
 	})
-	next := plus(end, o.interval)
+	next := saturatingAdd(end, o.interval)
 	if !o.q.language2 { // language 2 skips when the timer fires, because only then it knows that the period has no rows
 		next = o.nextSnapshot(next)
 	}

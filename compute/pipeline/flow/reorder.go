@@ -39,23 +39,23 @@ func (id rowID) append(b []byte) []byte {
 	return append(b, id.encoded...)
 }
 
-// reorder holds the rows for the first operator of a query until the watermark has passed them, and releases them by time and id.
+// reorderBuffer holds the rows for the first operator of a query until the watermark has passed them, and releases them by time and id.
 //
 //	a timer (time, id | sequence number) -> port | depth | part | fields
-type reorder struct {
+type reorderBuffer struct {
 	operatorBase
 	next operator
 	rows state.Timers
 	row  []value.Value // a buffer
 }
 
-// addReorder puts a reorder buffer in front of the operators. A stream join of language 2 gets one even if it does not reorder:
+// addReorderBuffer puts a reorder buffer in front of the operators. A stream join of language 2 gets one even if it does not reorder:
 // reordering depends on downstream queries, so an earlier deployment may have left rows in the buffer.
-func (c *chain) addReorder(r *Run, q *query) {
+func (c *chain) addReorderBuffer(r *Run, q *query) {
 	if !q.reorders && (q.StreamJoin == nil || !q.language2) {
 		return
 	}
-	o := &reorder{operatorBase: newBase(r, q, reorderSlot), next: c.all[0]}
+	o := &reorderBuffer{operatorBase: newOperatorBase(r, q, reorderSlot), next: c.all[0]}
 	o.interval, o.rows = 1, o.timers()
 	c.all = append([]operator{o}, c.all...)
 	for _, first := range []*operator{&c.source, &c.window, &c.rate} {
@@ -65,11 +65,11 @@ func (c *chain) addReorder(r *Run, q *query) {
 	}
 }
 
-func (o *reorder) take(port int, row []value.Value, m eventMeta) {
-	switch late := m.Time < o.mark; {
-	case o.r.failed != nil:
+func (o *reorderBuffer) processRow(port int, row []value.Value, m eventMeta) {
+	switch late := m.Time < o.watermark; {
+	case o.r.rowErr != nil:
 	case o.r.version1 || late && !o.q.language2: // no row is late for a pattern of language 1
-		o.next.take(port, row, m)
+		o.next.processRow(port, row, m)
 	case port != asInput && o.q.ports[port] == nil: // the first port of a stream has buffered the row for all
 	case late:
 		o.r.countLate()
@@ -82,11 +82,11 @@ func (o *reorder) take(port int, row []value.Value, m eventMeta) {
 }
 
 // advance releases the rows before the watermark. Those at the watermark wait, since one with a lower id can still arrive.
-func (o *reorder) advance() bool {
+func (o *reorderBuffer) advance() bool {
 	next := o.next.base()
-	return o.rows.Fire(plus(o.mark, -1), func(at int64, _, cell []byte) bool {
+	return o.rows.Fire(saturatingAdd(o.watermark, -1), func(at int64, _, cell []byte) bool {
 		// The operator first does what is due before the row, so that its results do not depend on how far the watermark jumps.
-		if next.raise(plus(at, next.lag)); !catchUp(o.next) || o.r.full() {
+		if next.raiseWatermark(saturatingAdd(at, next.lag)); !catchUp(o.next) || o.r.stepFull() {
 			return false
 		}
 		o.release(at, bytes.Clone(cell))
@@ -94,7 +94,7 @@ func (o *reorder) advance() bool {
 	})
 }
 
-func (o *reorder) release(at int64, cell []byte) {
+func (o *reorderBuffer) release(at int64, cell []byte) {
 	r, dec := o.r, o.decode(cell)
 	port, m := int(dec.int()), eventMeta{Time: at, Depth: dec.byte()}
 	part := dec.b
@@ -107,21 +107,21 @@ func (o *reorder) release(at int64, cell []byte) {
 		readers = []streamReader{{stage: port}}
 	}
 	for i := 0; i < len(readers) && r.Err() == nil; i++ {
-		r.isolated(m.Depth, func() {
+		r.isolateFaults(m.Depth, func() {
 			r.group, r.rowID = nil, rowID{encoded: o.q.rowID}
-			if o.next.take(readers[i].stage, o.row, m); r.failed != nil && readers[i].faults != nil {
-				readers[i].divert(r, o.row, m)
+			if o.next.processRow(readers[i].stage, o.row, m); r.rowErr != nil && readers[i].faults != nil {
+				readers[i].sendToFaultStream(r, o.row, m)
 			}
-			if r.failed != nil { // the fault cannot name the message any more
-				r.failed = fmt.Errorf("%w; the row is %.1000s at %d", r.failed, value.OwnItems(o.row[:len(o.row)-1]), at)
+			if r.rowErr != nil { // the fault cannot name the message any more
+				r.rowErr = fmt.Errorf("%w; the row is %.1000s at %d", r.rowErr, value.OwnItems(o.row[:len(o.row)-1]), at)
 			}
 		})
 	}
 }
 
-func (o *reorder) deadline() int64 {
+func (o *reorderBuffer) deadline() int64 {
 	if at, ok := o.rows.Next(); ok {
-		return plus(at, 1)
+		return saturatingAdd(at, 1)
 	}
 	return never
 }

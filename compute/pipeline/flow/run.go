@@ -32,7 +32,7 @@ type Step struct {
 	Events []Event
 	Now    int64         // the time that functions see
 	Random func() uint64 // may be nil
-	// Upto is a time such that, after this step, the Run has all events published until then, except those of Unread. It is 0 when that is not known.
+	// Upto is the publication time up to which the input is complete after this step, except for the sources in Unread. It is 0 if unknown.
 	Upto   int64
 	UptoAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
 	Unread []Source       // sources that have messages after Events, and so are not idle
@@ -83,7 +83,7 @@ type Result struct {
 	Fired  bool  // a trigger has fired, so the state has to be stored
 }
 
-// Counts are the counts since the program was deployed.
+// Counts holds the counters of a run since the program was deployed.
 type Counts struct {
 	Events, Rows, Late, Faults uint64
 }
@@ -96,10 +96,10 @@ type Run struct {
 
 	plan     *Plan
 	table    *state.Table
-	memory   *memoryState // nil unless the state is stored in version 1
-	version1 bool         // it keeps to what that version can hold: one watermark for all queries, and no reorder buffers
+	memory   *memoryState // nil unless the state is stored as a single record (format version 1)
+	version1 bool         // the run is limited to what that format can hold: one watermark for all queries, and no reorder buffers
 	clocks   clocks
-	chains   []chain // of each query
+	chains   []chain // the operators of each query
 	nextFire []int64 // when each trigger fires next; 0 for a new one
 	sequence uint64  // see nextSequence
 	lastID   uint64  // the highest chain.id so far
@@ -113,19 +113,19 @@ type Run struct {
 	previewing bool // the current row is provisional, so other queries do not get it
 	now        int64
 	eventLate  bool // the current event came late
-	tables     tables
+	tables     joinTables
 	env        *closure.Env
-	failed     error // of the current event or row
+	rowErr     error // the first error of the current event or row
 	allocated  int   // bytes that functions have allocated for it
 	work       int   // rows and documents that the step has examined for joins and patterns
 	out        *Result
 	write      func(*Row) error // Step.Write
 	overdue    func() bool      // Step.Overdue
 	// releasing is true while the run emits rows that were buffered in its state.
-	releasing bool
-	texts     []byte          // the JSON text of the step's rows
-	rows      [][]value.Value // a row for each input
-	buffer    [][]value.Value // a row for each query
+	releasing  bool
+	texts      []byte          // the JSON text of the step's rows
+	inputRows  [][]value.Value // a row buffer for each input
+	outputRows [][]value.Value // a row buffer for each query
 
 	lastPrefetch missCount // when a step last chose whether to prefetch
 }
@@ -136,9 +136,9 @@ const maxEventMemory = 16 << 20
 // newRun returns a run that has no operators yet.
 func (p *Plan) newRun(table *state.Table) *Run {
 	r := &Run{MaxBytes: DefaultMaxBytes, plan: p, table: table, clocks: newClocks(p.Program), untilDue: never, chains: make([]chain, len(p.queries)),
-		buffer: make([][]value.Value, len(p.queries)), nextFire: make([]int64, len(p.triggers))}
+		outputRows: make([][]value.Value, len(p.queries)), nextFire: make([]int64, len(p.triggers))}
 	for _, input := range p.Inputs {
-		r.rows = append(r.rows, make([]value.Value, len(input.Row)))
+		r.inputRows = append(r.inputRows, make([]value.Value, len(input.Row)))
 	}
 	return r
 }
@@ -164,36 +164,36 @@ func (r *Run) Do(s *Step) Result {
 	var out Result
 	r.beginStep(s, &out)
 	out.More = !removeDropped(r) || !r.process(s)
-	if r.findDeadline(); r.memory != nil {
+	if r.updateDeadline(); r.memory != nil {
 		r.memory.commit()
 	}
 	r.Events += uint64(out.Taken)
 	r.Rows += uint64(len(out.Rows))
 	r.Faults += uint64(len(out.Faults))
-	r.out, r.env, r.tables, r.write, r.overdue = nil, nil, tables{}, nil, nil
+	r.out, r.env, r.tables, r.write, r.overdue = nil, nil, joinTables{}, nil, nil
 	return out
 }
 
 // process does the work of a step, and returns false if it leaves some for the next one.
 func (r *Run) process(s *Step) (done bool) {
-	if r.clocks.await(s.Unread, s.Events); !r.advance() {
+	if r.clocks.holdForUnread(s.Unread, s.Events); !r.advance() {
 		return false
 	}
 	fireTriggers(r, s.Now)
 	r.prefetch(s.Events)
 	for out := r.out; ; out.Taken++ {
-		r.failed, r.allocated = nil, 0
+		r.rowErr, r.allocated = nil, 0
 		if r.woken && !r.advance() {
 			return false
 		}
 		if out.Taken == len(s.Events) {
 			break
 		}
-		if r.eventLate = false; r.full() || !r.consume(&s.Events[out.Taken]) {
+		if r.eventLate = false; r.stepFull() || !r.consume(&s.Events[out.Taken]) {
 			return false
 		}
-		if r.failed != nil {
-			out.Faults = append(out.Faults, Fault{out.Taken, r.failed, s.Events[out.Taken].Depth})
+		if r.rowErr != nil {
+			out.Faults = append(out.Faults, Fault{out.Taken, r.rowErr, s.Events[out.Taken].Depth})
 		}
 		if r.eventLate {
 			out.Late = append(out.Late, out.Taken)
@@ -217,33 +217,33 @@ func (r *Run) beginStep(s *Step, out *Result) {
 			return nil
 		}
 		r.fail(fmt.Errorf("the expressions take more than %d MiB", maxEventMemory>>20))
-		return r.failed
+		return r.rowErr
 	}
-	r.env = &closure.Env{Failed: &r.failed, Grow: grow, Context: &fn.Context{NowMs: s.Now, Random: s.Random, Script: s.Script, Grow: grow, Fail: r.fail}}
+	r.env = &closure.Env{Failed: &r.rowErr, Grow: grow, Context: &fn.Context{NowMs: s.Now, Random: s.Random, Script: s.Script, Grow: grow, Fail: r.fail}}
 	r.plan.shape.Begin(r.env, value.Object())
 }
 
 func (r *Run) fail(err error) {
-	if r.failed == nil {
-		r.failed = err
+	if r.rowErr == nil {
+		r.rowErr = err
 	}
 }
 
 // consume processes one event. It returns false when the windows that end before the event have already filled the step.
 func (r *Run) consume(e *Event) bool {
-	at, hasRow, err := e.decode(r.plan.Inputs[e.Input], r.rows[e.Input])
+	at, hasRow, err := e.decode(r.plan.Inputs[e.Input], r.inputRows[e.Input])
 	if err != nil {
 		r.fail(err)
 	}
 	if err != nil || !hasRow { // only rows move clocks
 		return true
 	}
-	if r.clocks.observe(e.source(), e.At, at); !r.advance() || r.full() {
+	if r.clocks.observe(e.source(), e.At, at); !r.advance() || r.stepFull() {
 		return false
 	}
 	r.eventLate = false // a row of a closing window may have been late
 	r.rowID = rowID{event: e}
-	r.fanOut(r.plan.inputReaders[e.Input], r.rows[e.Input], eventMeta{at, e.Depth})
+	r.fanOut(r.plan.inputReaders[e.Input], r.inputRows[e.Input], eventMeta{at, e.Depth})
 	return true
 }
 
@@ -251,20 +251,20 @@ func (r *Run) consume(e *Event) bool {
 func (r *Run) fanOut(readers []streamReader, row []value.Value, m eventMeta) {
 	var firstErr error
 	for i := range readers {
-		r.failed = nil
-		if r.deliver(&readers[i], row, m); r.failed != nil && readers[i].faults != nil {
-			readers[i].divert(r, row, m)
+		r.rowErr = nil
+		if r.deliver(&readers[i], row, m); r.rowErr != nil && readers[i].faults != nil {
+			readers[i].sendToFaultStream(r, row, m)
 		}
 		if firstErr == nil {
-			firstErr = r.failed
+			firstErr = r.rowErr
 		}
 	}
-	r.failed = firstErr
+	r.rowErr = firstErr
 }
 
 // deliver passes a row to one reader of its stream.
 func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
-	if reader.part != nil {
+	if reader.partitionKey != nil {
 		before := r.part
 		defer func() { r.part = before }()
 		if !reader.enterPart(r, row) {
@@ -277,68 +277,68 @@ func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
 	case asJoin:
 		r.joinTable(reader.query, row, m)
 	case asList:
-		eachElement(r, reader.query, row, m)
+		unnest(r, reader.query, row, m)
 	default:
-		r.chains[reader.query].source.take(reader.stage, row, m)
+		r.chains[reader.query].source.processRow(reader.stage, row, m)
 	}
 }
 
 // enterPart makes the key of a row the current key of PARTITION WITH. It returns false when the row has none.
 func (reader *streamReader) enterPart(r *Run, row []value.Value) bool {
-	key, c := reader.part(r.env, row), &r.chains[reader.query]
+	key, c := reader.partitionKey(r.env, row), &r.chains[reader.query]
 	c.part = r.plan.queries[reader.query].appendKey(c.part[:0], key)
 	r.part = c.part
-	return !key.IsNull() && r.failed == nil
+	return !key.IsNull() && r.rowErr == nil
 }
 
-// isolated calls do to emit a row that was buffered in the state. A failure is a fault of that row, not of the current event.
-func (r *Run) isolated(depth uint8, do func()) {
-	failed, grown, releasing, part := r.failed, r.allocated, r.releasing, r.part
-	r.failed, r.allocated, r.releasing = nil, 0, true
+// isolateFaults calls do to emit a row that was buffered in the state. A failure is a fault of that row, not of the current event.
+func (r *Run) isolateFaults(depth uint8, do func()) {
+	failed, grown, releasing, part := r.rowErr, r.allocated, r.releasing, r.part
+	r.rowErr, r.allocated, r.releasing = nil, 0, true
 	do()
-	if r.failed != nil {
-		r.out.Faults = append(r.out.Faults, Fault{-1, r.failed, depth})
+	if r.rowErr != nil {
+		r.out.Faults = append(r.out.Faults, Fault{-1, r.rowErr, depth})
 	}
-	r.failed, r.allocated, r.releasing, r.part = failed, grown, releasing, part
+	r.rowErr, r.allocated, r.releasing, r.part = failed, grown, releasing, part
 }
 
 // filterRow applies the filter of a query to a row of its input, and passes the row on to the window or the output.
-func (r *Run) filterRow(number int, row []value.Value, m eventMeta) {
-	q := &r.plan.queries[number]
+func (r *Run) filterRow(queryIndex int, row []value.Value, m eventMeta) {
+	q := &r.plan.queries[queryIndex]
 	if q.filter != nil && !q.filter(r.env, row) {
 		return
 	}
 	if q.Window != nil {
-		r.chains[number].window.take(asInput, row, m)
+		r.chains[queryIndex].window.processRow(asInput, row, m)
 		return
 	}
 	r.group = nil
-	r.output(number, row, m)
+	r.output(queryIndex, row, m)
 }
 
 // output applies HAVING and the output rate to a result row.
-func (r *Run) output(number int, row []value.Value, m eventMeta) {
-	q := &r.plan.queries[number]
-	if q.having != nil && !q.having(r.env, row) || r.failed != nil {
+func (r *Run) output(queryIndex int, row []value.Value, m eventMeta) {
+	q := &r.plan.queries[queryIndex]
+	if q.having != nil && !q.having(r.env, row) || r.rowErr != nil {
 		return
 	}
 	if q.Rate != nil {
-		r.chains[number].rate.take(asInput, row, m)
+		r.chains[queryIndex].rate.processRow(asInput, row, m)
 		return
 	}
-	r.emit(number, row, m)
+	r.emit(queryIndex, row, m)
 }
 
 // emit computes the columns that a query selects, and passes them on.
-func (r *Run) emit(number int, row []value.Value, m eventMeta) {
-	q := &r.plan.queries[number]
+func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
+	q := &r.plan.queries[queryIndex]
 	if q.emit != nil {
-		if overflows(r) {
+		if failIfOverHardLimit(r) {
 			return
 		}
 		start := len(r.texts)
 		r.texts = q.emit(r.env, row, r.texts)
-		if r.failed != nil {
+		if r.rowErr != nil {
 			return
 		}
 		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: r.texts[start:len(r.texts):len(r.texts)], eventMeta: m})
@@ -350,13 +350,13 @@ func (r *Run) emit(number int, row []value.Value, m eventMeta) {
 			recordWrite(r, added)
 		}
 	}
-	if len(q.next) == 0 || r.previewing {
+	if len(q.downstream) == 0 || r.previewing {
 		return
 	}
-	if r.buffer[number] == nil {
-		r.buffer[number] = make([]value.Value, len(q.fields)+1)
+	if r.outputRows[queryIndex] == nil {
+		r.outputRows[queryIndex] = make([]value.Value, len(q.fields)+1)
 	}
-	fields := r.buffer[number]
+	fields := r.outputRows[queryIndex]
 	for i, field := range q.fields {
 		if q.emit != nil { // a second evaluation could give another UUID or random number
 			fields[i], _ = value.Lazy(r.out.Rows[len(r.out.Rows)-1].Text).Get(q.Select[i].Name)
@@ -364,7 +364,7 @@ func (r *Run) emit(number int, row []value.Value, m eventMeta) {
 		}
 		fields[i] = field(r.env, row)
 	}
-	if r.failed != nil {
+	if r.rowErr != nil {
 		return
 	}
 	fields[len(q.fields)] = value.Int(m.Time)
@@ -372,6 +372,6 @@ func (r *Run) emit(number int, row []value.Value, m eventMeta) {
 	if q.stateful() {
 		r.rowID = rowID{encoded: q.rowID}
 	}
-	r.fanOut(q.next, fields, m)
+	r.fanOut(q.downstream, fields, m)
 	r.rowID = id
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sessions aggregates the rows of a group that follow each other without a gap. A row in order touches one cell, that of the group's latest session.
+// sessionWindow aggregates the rows of a group until a gap of Window.Size. An in-order row touches one cell, that of the
+// group's latest session. Below, scope is the encoded group key.
 //
 //	groupSpace | scope         -> the latest session
 //	earlierSpace | scope | end -> another session that is still open
 //	expirySpace: a timer (end, scope) for each session. That of a latest session may be too early, and is set again when it fires.
-type sessions struct {
+type sessionWindow struct {
 	windowBase
 	ends   state.Timers
 	latest session // a buffer
@@ -26,22 +27,24 @@ type session struct {
 	timer       int64 // when its timer in expirySpace is due
 }
 
-func newSessions(g windowBase) *sessions {
+func newSessionWindow(g windowBase) *sessionWindow {
 	g.interval = g.q.closeInterval()
-	return &sessions{windowBase: g, ends: g.timers(expirySpace)}
+	return &sessionWindow{windowBase: g, ends: g.timers(expirySpace)}
 }
 
 // end returns when a session ends, given the time of its last row.
-func (o *sessions) end(last int64) int64 { return plus(last, o.q.Window.Size) }
+func (o *sessionWindow) end(last int64) int64 { return saturatingAdd(last, o.q.Window.Size) }
 
-// near reports whether a time is inside a session, or less than the session gap (Window.Size) away from it.
-func (o *sessions) near(s *session, at int64) bool { return at < o.end(s.last) && s.start < o.end(at) }
+// withinGap reports whether a time is inside a session, or less than the session gap (Window.Size) away from it.
+func (o *sessionWindow) withinGap(s *session, at int64) bool {
+	return at < o.end(s.last) && s.start < o.end(at)
+}
 
-func (o *sessions) earlierPrefix() []byte { return append(o.key(earlierSpace), o.scope...) }
+func (o *sessionWindow) earlierPrefix() []byte { return append(o.key(earlierSpace), o.scope...) }
 
-func (o *sessions) earlierKey(end int64) []byte { return state.AppendTime(o.earlierPrefix(), end) }
+func (o *sessionWindow) earlierKey(end int64) []byte { return state.AppendTime(o.earlierPrefix(), end) }
 
-func (o *sessions) get(key []byte, s *session) bool {
+func (o *sessionWindow) get(key []byte, s *session) bool {
 	cell, found := o.table.Get(key)
 	if found {
 		o.readSession(cell, s)
@@ -49,20 +52,20 @@ func (o *sessions) get(key []byte, s *session) bool {
 	return found
 }
 
-func (o *sessions) readSession(cell []byte, s *session) {
+func (o *sessionWindow) readSession(cell []byte, s *session) {
 	dec := o.decode(cell)
 	s.start, s.last = dec.times()
 	s.timer = s.last + dec.int()
 	o.read(&dec, &s.group)
 }
 
-func (o *sessions) put(key []byte, s *session) {
+func (o *sessionWindow) put(key []byte, s *session) {
 	o.cell = s.append(binary.AppendVarint(appendTimes(o.cell[:0], s.start, s.last), s.timer-s.last))
 	o.table.Put(key, o.cell)
 }
 
-// schedule stores a session that has no timer.
-func (o *sessions) schedule(s *session, isLatest bool) {
+// schedule stores a session and sets its timer. The session must not have one yet.
+func (o *sessionWindow) schedule(s *session, isLatest bool) {
 	s.timer = o.end(s.last)
 	if o.ends.Insert(s.timer, o.scope, nil); isLatest {
 		o.put(o.groupKey(), s)
@@ -71,11 +74,11 @@ func (o *sessions) schedule(s *session, isLatest bool) {
 	}
 }
 
-func (o *sessions) take(_ int, row []value.Value, m eventMeta) {
+func (o *sessionWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
-	if end := o.end(m.Time); end <= o.mark || end == never {
+	if end := o.end(m.Time); end <= o.watermark || end == never {
 		o.r.countLate()
 		return
 	}
@@ -83,7 +86,7 @@ func (o *sessions) take(_ int, row []value.Value, m eventMeta) {
 	switch found := o.get(o.groupKey(), latest); {
 	case found && m.Time < latest.start:
 		o.takeOutOfOrder(m)
-	case found && o.near(latest, m.Time):
+	case found && o.withinGap(latest, m.Time):
 		if o.extend(latest, m, false) {
 			o.put(o.groupKey(), latest)
 		}
@@ -94,7 +97,7 @@ func (o *sessions) take(_ int, row []value.Value, m eventMeta) {
 }
 
 // begin stores a new session with the current row, if there is room.
-func (o *sessions) begin(m eventMeta, isLatest bool) bool {
+func (o *sessionWindow) begin(m eventMeta, isLatest bool) bool {
 	s := session{group: *o.load(nil), start: m.Time, last: m.Time}
 	if !o.extend(&s, m, true) {
 		return false
@@ -104,7 +107,7 @@ func (o *sessions) begin(m eventMeta, isLatest bool) bool {
 }
 
 // extend adds the current row to a session, if there is room.
-func (o *sessions) extend(s *session, m eventMeta, isNew bool) bool {
+func (o *sessionWindow) extend(s *session, m eventMeta, isNew bool) bool {
 	if !o.fits(&s.group, isNew) {
 		return false
 	}
@@ -114,17 +117,17 @@ func (o *sessions) extend(s *session, m eventMeta, isNew bool) bool {
 }
 
 // takeOutOfOrder adds a row that precedes the latest session. If it is near two sessions, it merges them.
-func (o *sessions) takeOutOfOrder(m eventMeta) {
+func (o *sessionWindow) takeOutOfOrder(m eventMeta) {
 	var near []*session
 	o.scan(o.earlierPrefix(), state.AppendTime(nil, m.Time+1), func(_, cell []byte) bool {
 		s := &session{}
-		if o.readSession(cell, s); !o.near(s, m.Time) {
+		if o.readSession(cell, s); !o.withinGap(s, m.Time) {
 			return false
 		}
 		near = append(near, s)
 		return true
 	})
-	isLatest := o.near(&o.latest, m.Time)
+	isLatest := o.withinGap(&o.latest, m.Time)
 	if isLatest {
 		near = append(near, &o.latest)
 	}
@@ -150,12 +153,12 @@ func (o *sessions) takeOutOfOrder(m eventMeta) {
 
 // canMerge reports whether merging two sessions fits in one step. If not, it fails the current row.
 // For each aggregate that stores values, a merge moves those of the session that has fewer.
-func (o *sessions) canMerge(earlier, later *session) bool {
+func (o *sessionWindow) canMerge(earlier, later *session) bool {
 	size := 0
-	for i := range earlier.totals {
-		moved := &later.totals[i]
-		if earlier.totals[i].items.count < moved.items.count {
-			moved = &earlier.totals[i]
+	for i := range earlier.aggregates {
+		moved := &later.aggregates[i]
+		if earlier.aggregates[i].items.count < moved.items.count {
+			moved = &earlier.aggregates[i]
 		}
 		moved.items.each(&o.operatorBase, moved.storage, func(v value.Value) bool {
 			size += listItemSize(v)
@@ -169,9 +172,9 @@ func (o *sessions) canMerge(earlier, later *session) bool {
 }
 
 // advance emits the sessions that have ended, in order of their ends and keys.
-func (o *sessions) advance() bool {
-	return o.ends.Fire(o.mark, func(at int64, scope, _ []byte) bool {
-		if o.r.full() {
+func (o *sessionWindow) advance() bool {
+	return o.ends.Fire(o.watermark, func(at int64, scope, _ []byte) bool {
+		if o.r.stepFull() {
 			return false
 		}
 		o.scope = append(o.scope[:0], scope...)
@@ -188,9 +191,9 @@ func (o *sessions) advance() bool {
 		}
 		o.table.Delete(key)
 		o.emit(scope, &s.group, s.start, s.last)
-		o.release(&s.group)
+		o.deleteItems(&s.group)
 		return true
 	})
 }
 
-func (o *sessions) deadline() int64 { return o.firstTimer(o.ends) }
+func (o *sessionWindow) deadline() int64 { return o.firstTimer(o.ends) }

@@ -15,42 +15,42 @@ type slidingWindow struct {
 }
 
 func newSlidingWindow(g windowBase) *slidingWindow {
-	if !g.q.timeless() {
+	if !g.q.ignoresTime() {
 		g.interval = g.q.closeInterval()
 	}
 	return &slidingWindow{frames{windowBase: g}, g.timers(expirySpace)}
 }
 
-// leavesAt returns the end of the first window that no longer has a row of this time.
-func (o *slidingWindow) leavesAt(at int64) int64 { return plus(at, o.q.Window.Size) }
+// leavesAt returns when a row with the time at leaves the window.
+func (o *slidingWindow) leavesAt(at int64) int64 { return saturatingAdd(at, o.q.Window.Size) }
 
-func (o *slidingWindow) take(_ int, row []value.Value, m eventMeta) {
+func (o *slidingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
-	if !o.q.timeless() && o.leavesAt(m.Time) <= o.mark {
+	if !o.q.ignoresTime() && o.leavesAt(m.Time) <= o.watermark {
 		o.r.countLate()
 		return
 	}
 	if !o.encodeRow() {
 		return
 	}
-	if o.insert(m); o.r.failed == nil {
+	if o.insert(m); o.r.rowErr == nil {
 		o.emitFrame(o.row(o.last), m)
 	}
 }
 
-// insert adds the current row to its group, and makes the frame its window.
+// insert adds the current row to its group, and moves the frame (the rows being aggregated) to the window that ends with that row.
 func (o *slidingWindow) insert(m eventMeta) {
 	o.open()
 	defer o.store()
-	if o.q.timeless() {
+	if o.q.ignoresTime() {
 		if o.push(m); o.size() > o.q.Window.Size {
 			o.dropOldest(o.row(o.oldest))
 		}
 		return
 	}
-	if o.moveEnd(m.Time); o.r.failed != nil && o.last != 0 {
+	if o.moveEnd(m.Time); o.r.rowErr != nil && o.last != 0 {
 		return
 	}
 	if o.last == 0 { // the row becomes the oldest
@@ -63,50 +63,50 @@ func (o *slidingWindow) insert(m eventMeta) {
 	o.moveStart(m.Time)
 }
 
-// moveEnd lets the frame end with the last row up to a time. Without such a row the frame is empty.
+// moveEnd moves the end of the frame to the last row at or before at. Without such a row the frame is empty.
 func (o *slidingWindow) moveEnd(at int64) {
 	last := o.row(o.last)
 	for x := o.row(last.next); x.id != 0 && x.Time <= at && o.r.canWrite(); x = o.row(x.next) {
-		o.weigh(x, 1)
+		o.accumulate(x, 1)
 		o.last = x.id
 	}
 	for x := last; x.id != 0 && x.Time > at && o.r.canWrite(); x = o.row(x.previous) {
-		o.leave(x, x.previous)
+		o.retractRow(x, x.previous)
 	}
 }
 
-// moveStart lets the frame begin with the first row of the window that ends at a time.
+// moveStart moves the start of the frame to the first row of the window that ends at the time at.
 func (o *slidingWindow) moveStart(at int64) {
 	first := o.row(o.first)
 	if o.leavesAt(first.Time) <= at {
 		for x := first; x.id != o.last && o.leavesAt(x.Time) <= at && o.r.canWrite(); x = o.row(x.next) {
-			o.leave(x, 0)
+			o.retractRow(x, 0)
 		}
 		return
 	}
 	for x := o.row(first.previous); x.id != 0 && o.leavesAt(x.Time) > at && o.r.canWrite(); x = o.row(x.previous) {
-		o.weigh(x, 1)
+		o.accumulate(x, 1)
 		o.first = x.id
 	}
 }
 
 func (o *slidingWindow) dropOldest(x linkedRow) {
 	if x.id == o.first {
-		o.leave(x, x.next)
+		o.retractRow(x, x.next)
 	}
 	o.unlink(x)
 }
 
 // advance drops the rows that no window can hold any more.
 func (o *slidingWindow) advance() bool {
-	return o.expiry.Fire(o.mark, func(_ int64, scope, _ []byte) bool {
-		if o.r.full() {
+	return o.expiry.Fire(o.watermark, func(_ int64, scope, _ []byte) bool {
+		if o.r.stepFull() {
 			return false
 		}
 		o.scope = append(o.scope[:0], scope...)
 		o.open()
 		x := o.row(o.oldest)
-		for ; x.id != 0 && o.leavesAt(x.Time) <= o.mark && !o.r.full(); x = o.row(x.next) {
+		for ; x.id != 0 && o.leavesAt(x.Time) <= o.watermark && !o.r.stepFull(); x = o.row(x.next) {
 			o.dropOldest(x)
 		}
 		if o.store(); x.id != 0 {

@@ -15,9 +15,9 @@ type streamJoin struct {
 	joinBuffer
 	unmatched state.Timers // see outerjoin.go
 	// These are buffers.
-	joined []value.Value
-	found  []bufferedRow
-	fields []byte
+	joined   []value.Value
+	partners []bufferedRow
+	fields   []byte
 }
 
 // maxJoinMatches limits the results of one row.
@@ -26,7 +26,7 @@ const maxJoinMatches = 10_000
 func newStreamJoin(base operatorBase) *streamJoin {
 	base.interval = base.q.evictInterval()
 	o := &streamJoin{joinBuffer: joinBuffer{operatorBase: base, rows: base.timers(rowSpace)}, joined: make([]value.Value, len(base.q.From.Row))}
-	if o.unmatched = o.timers(unmatchedSpace); o.waits(0) || o.waits(1) {
+	if o.unmatched = o.timers(unmatchedSpace); o.waitsForPartner(0) || o.waitsForPartner(1) {
 		o.interval = 1
 	}
 	return o
@@ -38,7 +38,8 @@ func (o *streamJoin) fieldsOf(side int) []value.Value {
 	return o.joined[s.First : s.First+len(s.From.Fields)]
 }
 
-// evaluateScope sets the scope of a row. It returns false if the join key is null, which matches nothing.
+// evaluateScope sets o.scope to the row's encoded key of PARTITION WITH and join key. It returns false if the join key is null,
+// which matches nothing.
 func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
 	s := &o.q.StreamJoin.Sides[side]
 	if o.scope = o.appendPart(o.scope[:0]); s.JoinField == nil {
@@ -49,45 +50,45 @@ func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
 	return !key.IsNull()
 }
 
-func (o *streamJoin) take(port int, row []value.Value, m eventMeta) {
+func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 	r, side := o.r, asLeft-port
 	own, other := &o.q.StreamJoin.Sides[side], &o.q.StreamJoin.Sides[1-side]
-	if m.Time < o.mark {
+	if m.Time < o.watermark {
 		r.countLate()
 		return
 	}
 	copy(o.fieldsOf(side), row)
 	o.joined[len(o.joined)-1] = row[len(row)-1]
-	if test := o.q.sides[side]; test != nil && !test(r.env, o.joined) || r.failed != nil {
+	if test := o.q.sides[side]; test != nil && !test(r.env, o.joined) || r.rowErr != nil {
 		return
 	}
 	hasKey := o.evaluateScope(side, row)
 	heads := o.heads(o.scope)
-	if o.found = o.found[:0]; hasKey {
+	if o.partners = o.partners[:0]; hasKey {
 		o.findPartners(side, heads[1-side], m.Time)
 	}
 	var number uint64
-	if r.failed == nil && (o.hasLength(side) || hasKey && (own.Kind != "" || other.Kind == pipeline.Sliding)) {
+	if r.rowErr == nil && (o.isCountBased(side) || hasKey && (own.Kind != "" || other.Kind == pipeline.Sliding)) {
 		if o.fields = appendRow(o.fields[:0], o.fieldsOf(side)); r.hasRoom(len(o.scope) + len(o.fields)) {
 			number = o.insert(side, heads, o.fields, m)
 		}
 	}
-	if r.failed == nil {
+	if r.rowErr == nil {
 		o.trackPartners(side, number, m)
 	}
-	for i := 0; i < len(o.found) && r.failed == nil; i++ {
-		partner, meta := &o.found[i], m
+	for i := 0; i < len(o.partners) && r.rowErr == nil; i++ {
+		partner, meta := &o.partners[i], m
 		o.fill(partner)
 		meta.Time, meta.Depth = max(m.Time, partner.Time), max(m.Depth, partner.Depth)
 		o.joined[len(o.joined)-1] = value.Int(meta.Time)
 		r.filterRow(o.q.number, o.joined, meta)
 	}
-	if len(o.found) == 0 && own.Outer && !o.waits(side) && r.failed == nil {
+	if len(o.partners) == 0 && own.Outer && !o.waitsForPartner(side) && r.rowErr == nil {
 		clear(o.fieldsOf(1 - side))
 		r.filterRow(o.q.number, o.joined, m)
 	}
 	o.emitDisplaced(side, number, m.Time)
-	clear(o.found) // they would keep the memory of the step alive
+	clear(o.partners) // they would keep the memory of the step alive
 }
 
 // fill puts a buffered row into the joined row.
@@ -96,13 +97,13 @@ func (o *streamJoin) fill(x *bufferedRow) {
 	dec.row(o.fieldsOf(x.side))
 }
 
-// findPartners sets found to the rows of the other side that the current row matches, in their order of arrival.
+// findPartners sets o.partners to the rows of the other side that the current row matches, in their order of arrival.
 func (o *streamJoin) findPartners(side int, head link, at int64) {
 	own, other := &o.q.StreamJoin.Sides[side], &o.q.StreamJoin.Sides[1-side]
-	if !o.hasLength(side) {
-		head = o.seek(1-side, head, plus(at, own.Size))
+	if !o.isCountBased(side) {
+		head = o.seek(1-side, head, saturatingAdd(at, own.Size))
 	}
-	for next := head; o.r.failed == nil && (o.hasLength(1-side) || next.expiry > at); {
+	for next := head; o.r.rowErr == nil && (o.isCountBased(1-side) || next.expiry > at); {
 		x, found := o.follow(1-side, next)
 		if !found {
 			break
@@ -111,13 +112,13 @@ func (o *streamJoin) findPartners(side int, head link, at int64) {
 			continue
 		}
 		if o.fill(&x); o.q.on(o.r.env, o.joined) {
-			o.found = append(o.found, x)
+			o.partners = append(o.partners, x)
 		}
-		if len(o.found) > maxJoinMatches {
+		if len(o.partners) > maxJoinMatches {
 			o.r.fail(fmt.Errorf("a row of %s meets more than %d rows of %s: make the window shorter, or the condition after ON narrower", own.From.Name, maxJoinMatches, other.From.Name))
 		}
 	}
-	slices.SortFunc(o.found, byArrival)
+	slices.SortFunc(o.partners, byArrival)
 }
 
 func byArrival(a, b bufferedRow) int { return cmp.Compare(a.number, b.number) }

@@ -41,7 +41,7 @@ func fireTriggers(r *Run, now int64) {
 			continue
 		}
 		r.out.Fired = true
-		r.isolated(0, func() { r.fanOut(t.readers, []value.Value{value.Int(at), value.Int(at)}, eventMeta{Time: at}) })
+		r.isolateFaults(0, func() { r.fanOut(t.readers, []value.Value{value.Int(at), value.Int(at)}, eventMeta{Time: at}) })
 	}
 }
 

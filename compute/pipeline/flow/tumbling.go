@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// tumblingWindow aggregates consecutive periods of time. Each group is a timer at the end of its window:
+// tumblingWindow aggregates consecutive periods of time. Each group is stored as a timer at the end of its window, under its
+// encoded group key (scope):
 //
 //	groupSpace | end | scope -> group
 type tumblingWindow struct {
@@ -24,18 +25,18 @@ func newTumblingWindow(g windowBase) *tumblingWindow {
 	return o
 }
 
-func (o *tumblingWindow) take(_ int, row []value.Value, m eventMeta) {
+func (o *tumblingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
 	start, end := o.cron.period(o.q, m.Time)
 	outOfRange := start > m.Time || end <= m.Time // its bounds overflow
 	if o.calendar != nil && !outOfRange {
-		if end = o.calendar.open(m.Time, start, end); o.r.failed != nil {
+		if end = o.calendar.open(m.Time, start, end); o.r.rowErr != nil {
 			return
 		}
 	}
-	if outOfRange || end <= o.mark {
+	if outOfRange || end <= o.watermark {
 		o.r.countLate()
 		return
 	}
@@ -66,8 +67,8 @@ func (o *tumblingWindow) start(end int64, scope []byte) int64 {
 
 func (o *tumblingWindow) advance() bool {
 	previewed := o.previews.exist()
-	done := o.groups.Fire(o.mark, func(end int64, scope, cell []byte) bool {
-		if o.r.full() {
+	done := o.groups.Fire(o.watermark, func(end int64, scope, cell []byte) bool {
+		if o.r.stepFull() {
 			return false
 		}
 		g := o.load(bytes.Clone(cell))
@@ -75,11 +76,11 @@ func (o *tumblingWindow) advance() bool {
 		if o.emit(scope, g, o.start(end, scope), end-1); previewed {
 			o.previews.finalize(groupPosition{end, scope}, first)
 		}
-		o.release(g)
+		o.deleteItems(g)
 		return true
 	})
 	if done && previewed {
-		o.previews.forgetUpto(o.mark + 1)
+		o.previews.forgetUpto(o.watermark + 1)
 	}
 	return done && (o.calendar == nil || o.calendar.advance())
 }

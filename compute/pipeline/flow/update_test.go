@@ -47,7 +47,7 @@ func TestTriggersThatChange(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if after != times[2] && run.Wait() == 0 {
+			if after != times[2] && run.MillisUntilDue() == 0 {
 				t.Errorf("%s after %s: nobody looks for the next row", after, before)
 			}
 			rows := 0

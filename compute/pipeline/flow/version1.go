@@ -25,7 +25,7 @@ const MaxStateBytes = 2 << 20
 // version1Operator is an operator that version 1 states can hold.
 type version1Operator interface {
 	operator
-	// importSection turns the section of the current part into cells. Its watermark has been read.
+	// importSection turns the section of the current part (key of PARTITION WITH) into cells. The caller has already read its watermark.
 	importSection(dec *decoder, mark int64)
 	// exportSections returns the section of each part that has state.
 	exportSections() map[string][]byte
@@ -121,19 +121,19 @@ func (r *Run) version1Operators() []version1Operator {
 	return slices.Concat(windows, patterns, branchings, joins, rates)
 }
 
-// State returns the version 1 state of a run that New, Resume or Adopt has made. It omits operators that are no version1Operator.
+// State returns the version 1 state of a run from New, Resume or Adopt. It omits operators that do not implement version1Operator.
 func (r *Run) State() []byte {
 	// Rows may be on their way through the operators, so a second run with buffers of its own reads the cells.
 	reader := r.plan.newRun(r.table)
 	for i := range r.chains {
 		reader.chains[i].id = r.chains[i].id
 		reader.chains[i].build(reader, &r.plan.queries[i])
-		reader.chains[i].readMarks(newDecoder(r.chains[i].appendMarks(nil)))
+		reader.chains[i].readWatermarks(newDecoder(r.chains[i].appendWatermarks(nil)))
 	}
 	b := r.clocks.append(r.appendHead(version1), len(r.plan.Inputs))
 	for _, o := range reader.version1Operators() {
 		sections := o.exportSections()
-		if !o.base().q.keyed() {
+		if !o.base().q.isPartitioned() {
 			b = append(b, sections[""]...)
 			continue
 		}
@@ -157,18 +157,18 @@ func (r *Run) importVersion1(dec *decoder) {
 	r.buildNewChains()
 	for _, op := range r.version1Operators() {
 		o, parts, highest := op.base(), 1, int64(math.MinInt64)
-		if o.q.keyed() {
+		if o.q.isPartitioned() {
 			parts = dec.count()
 		}
 		for ; parts > 0 && !*dec.failed; parts-- {
-			if o.q.keyed() {
+			if o.q.isPartitioned() {
 				r.part = dec.keyText()
 			}
 			mark := dec.int()
 			op.importSection(dec, mark)
 			highest = max(highest, mark)
 		}
-		o.mark, o.pending = highest, true // the state may be from the middle of closing
+		o.watermark, o.pending = highest, true // the state may be from the middle of closing
 	}
 	for i := range r.nextFire {
 		r.nextFire[i] = dec.int()
@@ -197,13 +197,13 @@ func (l *encodedList) add(element []byte) {
 
 func (l *encodedList) append(b []byte) []byte { return append(appendUints(b, l.count), l.elements...) }
 
-// byText holds the parts of an operator, or the groups of a part, while they are collected.
-type byText[T any] map[string]*T
+// autoMap is a map that creates entries on first use. It collects the parts of an operator, or the groups of a part, for export.
+type autoMap[T any] map[string]*T
 
-// at returns the entry of a text, and creates it if needed.
-func (m *byText[T]) at(text []byte) *T {
+// entry returns the entry for a key, and creates it if needed.
+func (m *autoMap[T]) entry(text []byte) *T {
 	if *m == nil {
-		*m = byText[T]{}
+		*m = autoMap[T]{}
 	}
 	if (*m)[string(text)] == nil {
 		(*m)[string(text)] = new(T)
@@ -212,9 +212,9 @@ func (m *byText[T]) at(text []byte) *T {
 }
 
 // sections encodes each part. A query outside PARTITION WITH has a section even without state.
-func (m *byText[T]) sections(q *query, encode func(*T) []byte) map[string][]byte {
-	if !q.keyed() {
-		m.at(nil)
+func (m *autoMap[T]) sections(q *query, encode func(*T) []byte) map[string][]byte {
+	if !q.isPartitioned() {
+		m.entry(nil)
 	}
 	out := make(map[string][]byte, len(*m))
 	for part, collected := range *m {
@@ -224,7 +224,7 @@ func (m *byText[T]) sections(q *query, encode func(*T) []byte) map[string][]byte
 }
 
 // appendLists appends a list of keys, each with its list.
-func appendLists(b []byte, lists byText[encodedList]) []byte {
+func appendLists(b []byte, lists autoMap[encodedList]) []byte {
 	b = appendUints(b, uint64(len(lists)))
 	for _, key := range slices.Sorted(maps.Keys(lists)) {
 		b = lists[key].append(appendText(b, key))

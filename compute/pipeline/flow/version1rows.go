@@ -6,31 +6,32 @@ import (
 	"slices"
 )
 
-// These are the version 1 sections of the operators that buffer rows:
+// In the older single-record state format (version1.go), the operators that buffer rows have these sections:
 //
 //	pattern:           watermark | begun | for each stage, join keys: key, matches: first, last - first, depth, fields, a null
 //	branching pattern: watermark | begun | join keys: key, matches: first, last - first, depth, stage, taken, fields
 //	join of streams:   watermark | for each side: join keys: key, rows: time, depth, fields | if it has a length, the key of each row by arrival
 //	output rate:       watermark | periods: start or number of rows, delayed rows | the delayed rows of a snapshot
 
-// exportMatches encodes the sections of a pattern that has lists for a number of stages.
+// exportMatches encodes the sections of a pattern. stages is the number of stages that have lists of their own, and appendRest
+// encodes what follows the times and depth of a match.
 func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partialMatch) []byte) map[string][]byte {
 	type section struct {
 		begun bool
-		lists []byText[encodedList]
+		lists []autoMap[encodedList]
 	}
-	var parts byText[section]
-	o.eachCell(begunSpace, func(_, _ []byte) { parts.at(o.r.part).begun = true })
+	var parts autoMap[section]
+	o.eachCell(begunSpace, func(_, _ []byte) { parts.entry(o.r.part).begun = true })
 	o.eachCell(matchSpace, func(rest, cell []byte) {
 		key, _ := cutJSON(rest)
-		s, p := parts.at(o.r.part), o.read(nil, 0, cell)
+		s, p := parts.entry(o.r.part), o.read(nil, 0, cell)
 		if s.begun = true; s.lists == nil {
-			s.lists = make([]byText[encodedList], stages)
+			s.lists = make([]autoMap[encodedList], stages)
 		}
-		s.lists[min(p.stage, stages-1)].at(key).add(appendRest(append(appendTimes(nil, p.first, p.Time), p.Depth), &p))
+		s.lists[min(p.stage, stages-1)].entry(key).add(appendRest(append(appendTimes(nil, p.first, p.Time), p.Depth), &p))
 	})
 	return parts.sections(o.q, func(s *section) []byte {
-		b := appendBool(binary.AppendVarint(nil, o.mark), s.begun)
+		b := appendBool(binary.AppendVarint(nil, o.watermark), s.begun)
 		for _, lists := range s.lists {
 			b = appendLists(b, lists)
 		}
@@ -45,7 +46,7 @@ func (o *matches) importMatches(dec *decoder, stages int, readRest func(p *parti
 	}
 	for stage := range stages {
 		dec.lists(func(key []byte) {
-			p := o.blank(eventMeta{})
+			p := o.emptyMatch(eventMeta{})
 			p.first, p.Time = dec.times()
 			p.Depth, p.stage = dec.byte(), stage
 			readRest(&p, appendOrdered(append(append(o.appendPart(nil), key...), 0), uint64(stage)))
@@ -60,7 +61,7 @@ func (o *pattern) exportSections() map[string][]byte {
 func (o *pattern) importSection(dec *decoder, _ int64) {
 	o.importMatches(dec, len(o.q.stages), func(p *partialMatch, list []byte) {
 		dec.row(p.row)
-		o.wait(p, list)
+		o.storeWaiting(p, list)
 	})
 }
 
@@ -77,14 +78,14 @@ func (o *branchingPattern) importSection(dec *decoder, _ int64) {
 			return
 		}
 		dec.row(p.row[:len(p.row)-1])
-		o.enlist(p, list)
+		o.addToList(p, list)
 		o.store(p)
 	})
 }
 
 func (o *streamJoin) exportSections() map[string][]byte {
 	type side struct {
-		rows  byText[encodedList]
+		rows  autoMap[encodedList]
 		order encodedList
 	}
 	var all []bufferedRow
@@ -97,17 +98,17 @@ func (o *streamJoin) exportSections() map[string][]byte {
 		}
 	})
 	slices.SortFunc(all, byArrival)
-	var parts byText[[2]side]
+	var parts autoMap[[2]side]
 	for i := range all {
 		x := &all[i]
 		part, key := cutJSON(x.scope)
-		s := &parts.at(part)[x.side]
-		if s.rows.at(key).add(append(appendMeta(nil, x.eventMeta), x.fields...)); o.hasLength(x.side) {
+		s := &parts.entry(part)[x.side]
+		if s.rows.entry(key).add(append(appendMeta(nil, x.eventMeta), x.fields...)); o.isCountBased(x.side) {
 			s.order.add(appendText(nil, key))
 		}
 	}
 	return parts.sections(o.q, func(sides *[2]side) []byte {
-		b := binary.AppendVarint(nil, o.mark)
+		b := binary.AppendVarint(nil, o.watermark)
 		for _, s := range sides {
 			b = s.order.append(appendLists(b, s.rows))
 		}
@@ -125,7 +126,7 @@ func (o *streamJoin) importSection(dec *decoder, _ int64) {
 		dec.lists(func(key []byte) {
 			x := bufferedRow{eventMeta: dec.meta()}
 			dec.row(o.fieldsOf(side))
-			if x.fields = appendRow(nil, o.fieldsOf(side)); o.hasLength(side) {
+			if x.fields = appendRow(nil, o.fieldsOf(side)); o.isCountBased(side) {
 				counted[string(key)] = append(counted[string(key)], x)
 			} else {
 				insert(key, &x)
@@ -141,6 +142,7 @@ func (o *streamJoin) importSection(dec *decoder, _ int64) {
 	}
 }
 
+// rateSection collects the version 1 section of an output rate during export.
 type rateSection struct {
 	starts  []int64 // of the periods
 	periods []encodedList
@@ -156,7 +158,7 @@ func (s *rateSection) period(start int64) *encodedList {
 }
 
 func (o *rate) encodeSection(s *rateSection) []byte {
-	b := appendUints(binary.AppendVarint(nil, o.mark), uint64(len(s.starts)))
+	b := appendUints(binary.AppendVarint(nil, o.watermark), uint64(len(s.starts)))
 	for i, start := range s.starts {
 		b = s.periods[i].append(binary.AppendVarint(b, start))
 	}
@@ -179,11 +181,11 @@ func (o *rate) importRows(dec *decoder, put func(group, cell []byte)) {
 }
 
 func (o *rowRate) exportSections() map[string][]byte {
-	var parts byText[rateSection]
+	var parts autoMap[rateSection]
 	o.eachCell(openSpace, func(_, cell []byte) {
 		dec := o.decode(cell)
 		b := dec.batch()
-		rows := parts.at(o.r.part).period(int64(b.rows))
+		rows := parts.entry(o.r.part).period(int64(b.rows))
 		o.scan(o.batches.memberKey(b, nil), nil, func(_, cell []byte) bool {
 			rows.add(cell)
 			return true
@@ -201,27 +203,27 @@ func (o *rowRate) importSection(dec *decoder, _ int64) {
 		})
 		o.batches.store(b)
 	}
-	dec.unused(1)
+	dec.skipEmpty(1)
 }
 
 func (o *timeRate) exportSections() map[string][]byte {
-	var parts byText[rateSection]
+	var parts autoMap[rateSection]
 	o.eachTimer(rowSpace, func(end int64, key, cell []byte) {
 		if !bytes.Equal(o.enterPart(key), []byte{snapshotNumber}) {
-			parts.at(o.r.part).period(end - o.interval).add(cell)
+			parts.entry(o.r.part).period(end - o.interval).add(cell)
 		}
 	})
-	o.eachCell(groupSpace, func(_, cell []byte) { parts.at(o.r.part).latest.add(cell) })
+	o.eachCell(groupSpace, func(_, cell []byte) { parts.entry(o.r.part).latest.add(cell) })
 	return parts.sections(o.q, o.encodeSection)
 }
 
 func (o *timeRate) importSection(dec *decoder, mark int64) {
 	for range dec.count() {
-		end := plus(dec.int(), o.interval)
+		end := saturatingAdd(dec.int(), o.interval)
 		o.importRows(dec, func(group, cell []byte) { o.put(end, o.newNumber(end, group), cell) })
 	}
 	o.importRows(dec, func(group, cell []byte) {
 		o.table.Insert(o.latestKey(group), cell)
-		o.scheduleSnapshot(plus(mark, o.interval), false)
+		o.scheduleSnapshot(saturatingAdd(mark, o.interval), false)
 	})
 }

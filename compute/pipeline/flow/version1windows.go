@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// windowSection is the version 1 section of a window. Each kind fills one of its three lists:
+// windowSection is the section of a window in the older single-record state format (version1.go). Each kind of window fills one of its three lists:
 //
 //	watermark | rows in the open batch | windows: start, last - start, groups: keys, group
 //	| sliding groups: keys, rows: time, depth, arguments | groups with sessions: keys, sessions: start, last - start, group
@@ -21,7 +21,7 @@ type windowSection struct {
 	closed            []int64 // the ends of windows that have closed; the section's watermark is not before them
 	rows              int64
 	windows           []exportedWindow
-	buffers, sessions byText[encodedList]
+	buffers, sessions autoMap[encodedList]
 }
 
 type exportedWindow struct {
@@ -29,7 +29,7 @@ type exportedWindow struct {
 	groups      encodedList
 }
 
-func (o *windowBase) encodeSections(parts byText[windowSection], mark int64) map[string][]byte {
+func (o *windowBase) encodeSections(parts autoMap[windowSection], mark int64) map[string][]byte {
 	return parts.sections(o.q, func(s *windowSection) []byte {
 		b := binary.AppendVarint(nil, slices.Max(append(s.closed, mark)))
 		b = appendUints(binary.AppendVarint(b, s.rows), uint64(len(s.windows)))
@@ -40,7 +40,7 @@ func (o *windowBase) encodeSections(parts byText[windowSection], mark int64) map
 	})
 }
 
-// addGroup adds a cell to the last window. keys is the rest of its scope after the part.
+// addGroup adds the group in a cell to the last window. keys is its encoded group key (scope) without the key of PARTITION WITH.
 func (s *windowSection) addGroup(o *windowBase, keys, cell []byte) {
 	keys, _ = cutJSON(keys)
 	o.cell = o.exportGroup(appendText(o.cell[:0], keys), o.load(cell))
@@ -49,13 +49,13 @@ func (s *windowSection) addGroup(o *windowBase, keys, cell []byte) {
 
 func (o *windowBase) exportGroup(b []byte, g *group) []byte {
 	b = append(b, g.depth)
-	for i := range g.totals {
-		b = g.totals[i].exportTo(b, &o.operatorBase)
+	for i := range g.aggregates {
+		b = g.aggregates[i].exportTo(b, &o.operatorBase)
 	}
 	return b
 }
 
-func (t *total) exportTo(b []byte, o *operatorBase) []byte {
+func (t *aggregateState) exportTo(b []byte, o *operatorBase) []byte {
 	var (
 		whole         int64
 		first, second float64
@@ -90,7 +90,7 @@ func (t *total) exportTo(b []byte, o *operatorBase) []byte {
 	return b
 }
 
-func (t *total) importFrom(dec *decoder, o *operatorBase) {
+func (t *aggregateState) importFrom(dec *decoder, o *operatorBase) {
 	count, whole := dec.int(), dec.int()
 	first, second, kept := math.Float64frombits(dec.uint()), math.Float64frombits(dec.uint()), dec.value()
 	var sum aggregate.ExactSum
@@ -124,8 +124,8 @@ func (o *windowBase) importScope(keys []byte) {
 func (o *windowBase) importGroup(dec *decoder) *group {
 	g := o.load(nil)
 	g.depth = dec.byte()
-	for i := range g.totals {
-		g.totals[i].importFrom(dec, &o.operatorBase)
+	for i := range g.aggregates {
+		g.aggregates[i].importFrom(dec, &o.operatorBase)
 	}
 	return g
 }
@@ -138,8 +138,8 @@ func (o *windowBase) importGroups(dec *decoder, put func(cell []byte)) {
 	}
 }
 
-// unused reads numbers or lists that a kind of window leaves empty.
-func (d *decoder) unused(fields int) {
+// skipEmpty skips numbers or lists that a kind of window leaves empty, and fails if one is not empty.
+func (d *decoder) skipEmpty(fields int) {
 	for range fields {
 		if d.byte() != 0 {
 			d.fail()
@@ -148,25 +148,25 @@ func (d *decoder) unused(fields int) {
 }
 
 func (o *tumblingWindow) exportSections() map[string][]byte {
-	var parts byText[windowSection]
+	var parts autoMap[windowSection]
 	o.eachTimer(groupSpace, func(end int64, scope, cell []byte) {
 		keys, w := o.enterPart(scope), exportedWindow{start: o.start(end, scope)}
 		if end != w.start+o.q.Window.Size {
 			w.last = end - 1
 		}
-		s := parts.at(o.r.part)
+		s := parts.entry(o.r.part)
 		if n := len(s.windows); n == 0 || s.windows[n-1].start != w.start {
 			s.windows = append(s.windows, w)
 		}
 		s.addGroup(&o.windowBase, keys, cell)
 	})
 	if o.calendar == nil {
-		start, _ := o.q.period(o.mark)
-		return o.encodeSections(parts, min(start, o.mark))
+		start, _ := o.q.period(o.watermark)
+		return o.encodeSections(parts, min(start, o.watermark))
 	}
 	o.eachTimer(expirySpace, func(end int64, part, _ []byte) {
-		if o.enterPart(part); end <= o.mark {
-			s := parts.at(o.r.part)
+		if o.enterPart(part); end <= o.watermark {
+			s := parts.entry(o.r.part)
 			s.closed = append(s.closed, end)
 		}
 	})
@@ -177,7 +177,7 @@ func (o *tumblingWindow) importSection(dec *decoder, mark int64) {
 	if o.calendar != nil && mark != math.MinInt64 {
 		o.calendar.record(math.MinInt64, mark) // all that the part has closed counts as one window
 	}
-	dec.unused(1)
+	dec.skipEmpty(1)
 	for range dec.count() {
 		start, last := dec.times()
 		end := cmp.Or(last, start+o.q.Window.Size-1) + 1
@@ -186,35 +186,35 @@ func (o *tumblingWindow) importSection(dec *decoder, mark int64) {
 		}
 		o.importGroups(dec, func(cell []byte) { o.groups.Insert(end, o.scope, cell) })
 	}
-	dec.unused(2)
+	dec.skipEmpty(2)
 }
 
 func (o *runningTotals) exportSections() map[string][]byte {
-	var parts byText[windowSection]
+	var parts autoMap[windowSection]
 	o.eachCell(groupSpace, func(keys, cell []byte) {
-		s := parts.at(o.r.part)
+		s := parts.entry(o.r.part)
 		if s.windows == nil {
 			s.windows = []exportedWindow{{}}
 		}
 		s.addGroup(&o.windowBase, keys, cell)
 	})
-	return o.encodeSections(parts, o.mark)
+	return o.encodeSections(parts, o.watermark)
 }
 
 func (o *runningTotals) importSection(dec *decoder, _ int64) {
-	dec.unused(1)
+	dec.skipEmpty(1)
 	for range dec.count() {
 		dec.times()
 		o.importGroups(dec, func(cell []byte) { o.table.Insert(o.groupKey(), cell) })
 	}
-	dec.unused(2)
+	dec.skipEmpty(2)
 }
 
 // exportSections lists the full batches of a part, and then the one that takes rows, even if it has none.
 func (o *batchWindow) exportSections() map[string][]byte {
-	var parts byText[windowSection]
+	var parts autoMap[windowSection]
 	export := func(cell []byte) (*windowSection, batch) {
-		s, dec := parts.at(o.r.part), o.decode(cell)
+		s, dec := parts.entry(o.r.part), o.decode(cell)
 		b := dec.batch()
 		s.windows = append(s.windows, exportedWindow{start: b.start, last: b.last})
 		o.scan(o.batches.memberKey(b, nil), nil, func(scope, cell []byte) bool {
@@ -236,7 +236,7 @@ func (o *batchWindow) exportSections() map[string][]byte {
 			s.windows = append(s.windows, exportedWindow{})
 		}
 	}
-	return o.encodeSections(parts, o.mark)
+	return o.encodeSections(parts, o.watermark)
 }
 
 func (o *batchWindow) importSection(dec *decoder, _ int64) {
@@ -251,53 +251,53 @@ func (o *batchWindow) importSection(dec *decoder, _ int64) {
 			o.batches.store(b)
 		}
 	}
-	dec.unused(2)
+	dec.skipEmpty(2)
 }
 
 func (o *slidingWindow) exportSections() map[string][]byte {
-	var parts byText[windowSection]
+	var parts autoMap[windowSection]
 	o.eachCell(groupSpace, func(rest, cell []byte) {
 		keys, _ := cutJSON(rest)
-		list, dec := parts.at(o.r.part).buffers.at(keys), o.decode(cell)
+		list, dec := parts.entry(o.r.part).buffers.entry(keys), o.decode(cell)
 		for x := o.row(dec.uint()); x.id != 0; x = o.row(x.next) {
 			o.cell = append(appendMeta(o.cell[:0], x.eventMeta), x.args...)
 			list.add(o.cell)
 		}
 	})
-	return o.encodeSections(parts, o.mark)
+	return o.encodeSections(parts, o.watermark)
 }
 
 func (o *slidingWindow) importSection(dec *decoder, _ int64) {
-	dec.unused(2)
+	dec.skipEmpty(2)
 	dec.lists(func(keys []byte) {
 		o.importScope(keys)
 		m := dec.meta()
 		dec.row(o.args)
 		o.encoded = appendRow(o.encoded[:0], o.args)
-		if o.open(); o.oldest == 0 && !o.q.timeless() {
+		if o.open(); o.oldest == 0 && !o.q.ignoresTime() {
 			o.expiry.Insert(o.leavesAt(m.Time), o.scope, nil)
 		}
 		o.push(m)
 		o.store()
 	})
-	dec.unused(1)
+	dec.skipEmpty(1)
 }
 
-func (o *sessions) exportSections() map[string][]byte {
-	var parts byText[windowSection]
+func (o *sessionWindow) exportSections() map[string][]byte {
+	var parts autoMap[windowSection]
 	export := func(rest, cell []byte) {
 		keys, _ := cutJSON(rest)
 		s := &o.latest
 		o.readSession(cell, s)
-		parts.at(o.r.part).sessions.at(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
+		parts.entry(o.r.part).sessions.entry(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
 	}
 	o.eachCell(earlierSpace, export)
 	o.eachCell(groupSpace, export)
-	return o.encodeSections(parts, o.mark)
+	return o.encodeSections(parts, o.watermark)
 }
 
-func (o *sessions) importSection(dec *decoder, _ int64) {
-	dec.unused(3)
+func (o *sessionWindow) importSection(dec *decoder, _ int64) {
+	dec.skipEmpty(3)
 	for range dec.count() {
 		o.importScope(dec.keyText())
 		for left := dec.count(); left > 0; left-- {

@@ -14,8 +14,8 @@ var families = []struct{ name, title string }{
 	{"unitconversion", "Units"}, {"pii", "Pseudonyms"},
 }
 
-// declarations writes the sections about statements.
-func declarations(b *strings.Builder) {
+// writeDeclarations writes the sections about statements.
+func writeDeclarations(b *strings.Builder) {
 	b.WriteString("## Declarations\n\n| declaration | what it is |\n| --- | --- |\n")
 	for _, d := range pipeline.Declarations() {
 		fmt.Fprintf(b, "| `%s` | %s |\n", d.Example, d.Doc)
@@ -29,7 +29,7 @@ func declarations(b *strings.Builder) {
 	for _, o := range pipeline.Options() {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", o.Form, o.AppliesTo, o.Doc)
 	}
-	fmt.Fprintf(b, "\n## Queries\n\nThe examples have these declarations before them:\n\n```sql\n%s```\n", pipeline.Streams)
+	fmt.Fprintf(b, "\n## Queries\n\nThe examples have these declarations before them:\n\n```sql\n%s```\n", pipeline.ExamplePrelude)
 	for _, c := range pipeline.Clauses() {
 		fmt.Fprintf(b, "\n### %s\n\n`%s`\n\n%s\n\n```sql\n%s\n```\n", c.Name, c.Form, c.Doc, c.Example)
 		if len(c.Events) > 0 {
@@ -55,7 +55,7 @@ programs use them.
 Names other than those of units may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../guides/pipelines.md#missing-values) says what null gives.
 
 `)
-	declarations(&b)
+	writeDeclarations(&b)
 	b.WriteString(`## Windows
 
 The examples give ` + "`sum(v)`" + ` for rows in which ` + "`v`" + ` is 1, 2 and 4 after 0, 1 and 4 seconds.

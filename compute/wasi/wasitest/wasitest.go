@@ -35,19 +35,19 @@ func Module(host, export string, pages uint32, code []byte, at int32, data strin
 		from, name string
 		kind       byte
 	}{{"wasi_snapshot_preview1", "fd_read", 0}, {"wasi_snapshot_preview1", "fd_write", 0}, {"wasi_snapshot_preview1", "proc_exit", 1}, {host, "ask", 3}, {host, "answer", 4}} {
-		imports = append(append(append(imports, text(f.from)...), text(f.name)...), 0, f.kind)
+		imports = append(append(append(imports, lengthPrefixed(f.from)...), lengthPrefixed(f.name)...), 0, f.kind)
 	}
 	section(2, imports)
 	section(3, []byte{1, 2})
 	section(5, []byte{1, 0}, binary.AppendUvarint(nil, uint64(pages)))
-	section(7, []byte{2}, text("memory"), []byte{2, 0}, text(export), []byte{0, 5})
+	section(7, []byte{2}, lengthPrefixed("memory"), []byte{2, 0}, lengthPrefixed(export), []byte{0, 5})
 	body := append(append([]byte{0}, code...), 0x0b) // no locals
 	section(10, []byte{1}, binary.AppendUvarint(nil, uint64(len(body))), body)
-	section(11, []byte{1, 0}, Number(at), []byte{0x0b}, text(data))
+	section(11, []byte{1, 0}, Number(at), []byte{0x0b}, lengthPrefixed(data))
 	return out
 }
 
-func text(s string) []byte { return append(binary.AppendUvarint(nil, uint64(len(s))), s...) }
+func lengthPrefixed(s string) []byte { return append(binary.AppendUvarint(nil, uint64(len(s))), s...) }
 
 // Number returns the instruction that pushes a constant.
 func Number(n int32) []byte {
@@ -61,7 +61,7 @@ func Number(n int32) []byte {
 	}
 }
 
-// Call calls a function with numbers.
+// Call returns the instructions that call a function with constant arguments.
 func Call(function byte, numbers ...int32) (out []byte) {
 	for _, n := range numbers {
 		out = append(out, Number(n)...)
@@ -89,8 +89,8 @@ func Code(parts ...[]byte) (out []byte) {
 	return out
 }
 
-// Asking is a program that asks for a method with arguments and writes the answer as its result.
-func Asking(method, arguments string) []byte {
+// HostCallProgram returns a program that makes one host call and writes the answer as its result.
+func HostCallProgram(method, arguments string) []byte {
 	const data, size, buffer = 1024, 512, 4096
 	at := int32(data + len(method))
 	return Program(Code(

@@ -69,7 +69,7 @@ func (c *conn) transfer(d *direction, b []byte) (int, error) {
 	err := d.poll(d.attempt)
 	d.buffer = nil
 	if err == nil && d.errno == 0 {
-		return int(d.moved), nil
+		return int(d.transferred), nil
 	}
 	if err == nil {
 		return 0, &net.OpError{Op: d.name, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(d.name, d.errno)}
@@ -86,17 +86,17 @@ type direction struct {
 	poll    func(attempt func(fd uintptr) bool) error // repeats attempt whenever the socket is ready, until it returns true
 	attempt func(fd uintptr) bool
 
-	mu     sync.Mutex
-	buffer []byte
-	moved  uintptr
-	errno  syscall.Errno
+	mu          sync.Mutex
+	buffer      []byte
+	transferred uintptr
+	errno       syscall.Errno
 }
 
 func (d *direction) init(name string, call uintptr, poll func(func(uintptr) bool) error) {
 	d.name, d.poll = name, poll
 	d.attempt = func(fd uintptr) bool {
 		for {
-			d.moved, _, d.errno = syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(&d.buffer[0])), uintptr(len(d.buffer)))
+			d.transferred, _, d.errno = syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(&d.buffer[0])), uintptr(len(d.buffer)))
 			if d.errno != syscall.EINTR {
 				return d.errno != syscall.EAGAIN
 			}

@@ -13,12 +13,12 @@ import (
 
 // Errors of Lease.Grow.
 var (
-	ErrQuota = errors.New("the owner's temporary files have reached their limit")
-	ErrRoom  = errors.New("the disk has too little free space")
+	ErrQuota   = errors.New("the owner's temporary files have reached their limit")
+	ErrNoSpace = errors.New("the disk has too little free space")
 )
 
-// roomCheckBytes is how much a lease grows between two checks of the free space.
-const roomCheckBytes = 8 << 20
+// spaceCheckBytes is how much a lease grows between two checks of the free space.
+const spaceCheckBytes = 8 << 20
 
 // Folder shares the space for temporary files between owners, such as tenants. It is safe for concurrent use.
 type Folder struct {
@@ -66,10 +66,10 @@ func (l *Lease) Grow(bytes int) error {
 	f := l.folder
 	if l.size >= l.nextCheck {
 		usage, err := disk.Real().GetDiskUsage(cmp.Or(f.Path, os.TempDir()))
-		if err == nil && usage.AvailBytes < uint64(f.Reserve+roomCheckBytes) {
-			return ErrRoom
+		if err == nil && usage.AvailBytes < uint64(f.Reserve+spaceCheckBytes) {
+			return ErrNoSpace
 		}
-		l.nextCheck = l.size + roomCheckBytes
+		l.nextCheck = l.size + spaceCheckBytes
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -27,7 +27,7 @@ import (
 
 const scheme = "s3://"
 
-// IsURL tells the address of a bucket from a folder.
+// IsURL reports whether text is the address of a bucket rather than a local folder.
 func IsURL(text string) bool { return strings.HasPrefix(text, scheme) }
 
 // Address is a folder in a bucket.
@@ -116,11 +116,11 @@ type Bucket struct {
 }
 
 const (
-	answerTimeout = 30 * time.Second
+	responseTimeout = 30 * time.Second
 	// callTimeout ends a transfer that hangs. An upload also gets the time that it takes at minBytesPerSecond.
 	callTimeout       = 10 * time.Minute
 	minBytesPerSecond = 32 << 10
-	attempts          = 4
+	maxAttempts       = 4
 )
 
 // Open checks the settings. It makes no request.
@@ -138,8 +138,8 @@ func Open(address string, c Config, network env.Net) (*Bucket, error) {
 		return nil, err
 	}
 	transport := &http.Transport{DialContext: network.Dial, Proxy: http.ProxyFromEnvironment, DisableCompression: true, MaxIdleConnsPerHost: 8,
-		IdleConnTimeout: time.Minute, TLSHandshakeTimeout: answerTimeout, ResponseHeaderTimeout: answerTimeout}
-	client, err := minio.New(endpoint.Host, &minio.Options{Creds: creds, Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: attempts,
+		IdleConnTimeout: time.Minute, TLSHandshakeTimeout: responseTimeout, ResponseHeaderTimeout: responseTimeout}
+	client, err := minio.New(endpoint.Host, &minio.Options{Creds: creds, Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: maxAttempts,
 		Region: cmp.Or(c.Region, c.variable("AWS_REGION"), c.variable("AWS_DEFAULT_REGION"))})
 	if err != nil {
 		return nil, fmt.Errorf("the endpoint of the object store is invalid: %w", err)
@@ -150,7 +150,7 @@ func Open(address string, c Config, network env.Net) (*Bucket, error) {
 // Close releases the connections.
 func (b *Bucket) Close() { b.transport.CloseIdleConnections() }
 
-func (b *Bucket) describe(action, name string, err error) error {
+func (b *Bucket) wrapError(action, name string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -166,7 +166,7 @@ func (b *Bucket) Put(ctx context.Context, name string, data []byte) error {
 	defer cancel()
 	_, err := b.client.Client.PutObject(ctx, b.Address.bucket, b.Address.prefix+name, bytes.NewReader(data), int64(len(data)),
 		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true})
-	return b.describe("upload", name, err)
+	return b.wrapError("upload", name, err)
 }
 
 // Get implements backup.Bucket. It repeats a download that breaks off, which the library does not.
@@ -176,11 +176,11 @@ func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	for attempt := 1; ; attempt++ {
 		body, _, _, err := b.client.GetObject(ctx, b.Address.bucket, b.Address.prefix+name, minio.GetObjectOptions{})
 		if err != nil {
-			return nil, b.describe("download", name, err)
+			return nil, b.wrapError("download", name, err)
 		}
 		data, err := io.ReadAll(body)
-		if err = errors.Join(err, body.Close()); err == nil || attempt == attempts {
-			return data, b.describe("download", name, err)
+		if err = errors.Join(err, body.Close()); err == nil || attempt == maxAttempts {
+			return data, b.wrapError("download", name, err)
 		}
 	}
 }
@@ -191,18 +191,18 @@ func (b *Bucket) List(ctx context.Context, prefix string) (objects []backup.Obje
 	defer cancel()
 	for o := range b.client.ListObjectsIter(ctx, b.Address.bucket, minio.ListObjectsOptions{Prefix: b.Address.prefix + prefix, Recursive: true}) {
 		if o.Err != nil {
-			return nil, b.describe("list", prefix, o.Err)
+			return nil, b.wrapError("list", prefix, o.Err)
 		}
 		if rest, found := strings.CutPrefix(o.Key, b.Address.prefix+prefix); found {
 			objects = append(objects, backup.Object{Name: prefix + rest, Size: o.Size, Modified: o.LastModified})
 		}
 	}
-	return objects, b.describe("list", prefix, ctx.Err()) // the library ends a cancelled listing without an error
+	return objects, b.wrapError("list", prefix, ctx.Err()) // the library ends a cancelled listing without an error
 }
 
 // Delete implements backup.Bucket.
 func (b *Bucket) Delete(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return b.describe("delete", name, b.client.RemoveObject(ctx, b.Address.bucket, b.Address.prefix+name, minio.RemoveObjectOptions{}))
+	return b.wrapError("delete", name, b.client.RemoveObject(ctx, b.Address.bucket, b.Address.prefix+name, minio.RemoveObjectOptions{}))
 }

@@ -43,7 +43,7 @@ func Plan(machines []Machine) (best Move) {
 		}
 		lowestPeak := from.Busy - minGain
 		for _, to := range slices.Backward(byLoad[i+1:]) { // the least busy wins a tie
-			if fabrics, peak := level(from, to); peak < lowestPeak {
+			if fabrics, peak := equalize(from, to); peak < lowestPeak {
 				best, lowestPeak = Move{fabrics, to.Name}, peak
 			}
 		}
@@ -51,8 +51,8 @@ func Plan(machines []Machine) (best Move) {
 	return best
 }
 
-// level picks fabrics, the heaviest first, that bring two machines closer together. peak is the higher load afterwards.
-func level(from, to Machine) (fabrics []string, peak float64) {
+// equalize picks fabrics, the heaviest first, that bring two machines closer together. peak is the higher load afterwards.
+func equalize(from, to Machine) (fabrics []string, peak float64) {
 	var total float64
 	for _, f := range from.Fabrics {
 		total += f.Weight

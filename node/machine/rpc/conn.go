@@ -29,36 +29,35 @@ func (e RemoteError) Error() string { return string(e) }
 
 // Conn is one end of a connection. Handle and Listen come before Start; the other methods are safe for concurrent use.
 type Conn struct {
-	network   net.Conn
-	clock     env.Clock
-	silence   time.Duration
-	ctx       context.Context
-	end       context.CancelCauseFunc
-	handlers  map[string]func(context.Context, []byte) ([]byte, error)
-	listeners map[string]func([]byte)
-	out       outbox
-	heard     atomic.Bool // a byte has arrived since the last tick
-	wrote     atomic.Bool // a byte has left since the last tick
-	work      sync.WaitGroup
+	network     net.Conn
+	clock       env.Clock
+	idleTimeout time.Duration
+	ctx         context.Context
+	cancel      context.CancelCauseFunc
+	handlers    map[string]func(context.Context, []byte) ([]byte, error)
+	listeners   map[string]func([]byte)
+	out         outbox
+	received    atomic.Bool // a byte has arrived since the last tick
+	wrote       atomic.Bool // a byte has left since the last tick
+	work        sync.WaitGroup
 
-	mu      sync.Mutex
-	lastID  uint64
-	waiting map[uint64]chan message       // the calls of this end
-	running map[uint64]context.CancelFunc // the calls of the other end
+	mu              sync.Mutex
+	lastID          uint64
+	pendingCalls    map[uint64]chan message       // the calls of this end
+	runningHandlers map[uint64]context.CancelFunc // the calls of the other end
 }
 
-// New takes over a connection. It ends with ctx, or when nothing has arrived for the time of silence, which must be
-// positive and about the same at both ends.
-func New(ctx context.Context, network net.Conn, clock env.Clock, silence time.Duration) *Conn {
+// New takes over a connection. It ends with ctx, or when nothing has arrived for idleTimeout, which must be positive and about the same at both ends.
+func New(ctx context.Context, network net.Conn, clock env.Clock, idleTimeout time.Duration) *Conn {
 	c := &Conn{
-		network: network, clock: clock, silence: silence,
-		handlers:  map[string]func(context.Context, []byte) ([]byte, error){},
-		listeners: map[string]func([]byte){},
-		out:       outbox{limit: maxQueuedBytes, ready: make(chan struct{}, 1)},
-		waiting:   map[uint64]chan message{},
-		running:   map[uint64]context.CancelFunc{},
+		network: network, clock: clock, idleTimeout: idleTimeout,
+		handlers:        map[string]func(context.Context, []byte) ([]byte, error){},
+		listeners:       map[string]func([]byte){},
+		out:             outbox{limit: maxQueuedBytes, ready: make(chan struct{}, 1)},
+		pendingCalls:    map[uint64]chan message{},
+		runningHandlers: map[uint64]context.CancelFunc{},
 	}
-	c.ctx, c.end = context.WithCancelCause(ctx)
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	context.AfterFunc(c.ctx, func() {
 		_ = network.SetDeadline(time.Unix(1, 0)) // frees the reader at once; closing TLS can wait for the peer
 		_ = network.Close()
@@ -79,9 +78,9 @@ func (c *Conn) Start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() == nil {
-		c.work.Go(func() { c.end(c.read()) })
-		c.work.Go(func() { c.end(c.write()) })
-		c.work.Go(func() { c.end(c.keepAlive()) })
+		c.work.Go(func() { c.cancel(c.read()) })
+		c.work.Go(func() { c.cancel(c.write()) })
+		c.work.Go(func() { c.cancel(c.keepAlive()) })
 	}
 }
 
@@ -94,7 +93,7 @@ func (c *Conn) Call(ctx context.Context, method string, body []byte) ([]byte, er
 	c.mu.Lock()
 	c.lastID++
 	id := c.lastID
-	c.waiting[id] = replies
+	c.pendingCalls[id] = replies
 	c.mu.Unlock()
 	err := c.send(header{callFrame, id}, method, body)
 	if err == nil {
@@ -107,19 +106,19 @@ func (c *Conn) Call(ctx context.Context, method string, body []byte) ([]byte, er
 			err = c.err()
 		}
 	}
-	if c.takeWaiting(id) == nil { // the reply arrived at the same time
+	if c.takePendingCall(id) == nil { // the reply arrived at the same time
 		return (<-replies).result()
 	}
-	c.out.withdraw(header{callFrame, id})
+	c.out.cancelTransfer(header{callFrame, id})
 	_ = c.send(header{cancelFrame, id}, "", nil) // the end of the connection cancels too
 	return nil, err
 }
 
-func (c *Conn) takeWaiting(id uint64) chan message {
+func (c *Conn) takePendingCall(id uint64) chan message {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	replies := c.waiting[id]
-	delete(c.waiting, id)
+	replies := c.pendingCalls[id]
+	delete(c.pendingCalls, id)
 	return replies
 }
 
@@ -136,7 +135,7 @@ func (c *Conn) send(h header, name string, body []byte) error {
 		return fmt.Errorf("%w: a name of %d bytes and a body of %d", errTooLarge, len(name), len(body))
 	}
 	if err := c.out.add(h, name, body); err != nil {
-		c.end(err)
+		c.cancel(err)
 		return c.err()
 	}
 	return nil
@@ -149,7 +148,7 @@ func (c *Conn) Queued() int { return int(c.out.framed.Load() + c.out.unframed.Lo
 func (c *Conn) Context() context.Context { return c.ctx }
 
 // Close ends the connection without sending what is queued. It does not wait, and may be repeated.
-func (c *Conn) Close() { c.end(ErrClosed) }
+func (c *Conn) Close() { c.cancel(ErrClosed) }
 
 // Wait returns when the connection has ended and no handler or listener runs.
 func (c *Conn) Wait() {
@@ -168,24 +167,24 @@ func (c *Conn) err() error {
 	return ErrClosed
 }
 
-const ticksPerSilence = 8
+const ticksPerTimeout = 8
 
 // keepAlive counts ticks instead of time, so that a pause of this process is not blamed on the other end.
 func (c *Conn) keepAlive() error {
-	tick := c.clock.Timer(c.silence / ticksPerSilence)
+	tick := c.clock.Timer(c.idleTimeout / ticksPerTimeout)
 	defer tick.Stop()
-	for silent := 0; silent < ticksPerSilence; tick.Reset(c.silence / ticksPerSilence) {
+	for silent := 0; silent < ticksPerTimeout; tick.Reset(c.idleTimeout / ticksPerTimeout) {
 		select {
 		case <-tick.C():
 		case <-c.ctx.Done():
 			return nil
 		}
-		if silent++; c.heard.Swap(false) {
+		if silent++; c.received.Swap(false) {
 			silent = 0
 		}
 		if !c.wrote.Swap(false) {
 			_ = c.send(header{kind: pingFrame}, "", nil) // a failure ends the context
 		}
 	}
-	return fmt.Errorf("the other machine has sent nothing for %v", c.silence)
+	return fmt.Errorf("the other machine has sent nothing for %v", c.idleTimeout)
 }

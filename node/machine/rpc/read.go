@@ -6,20 +6,20 @@ import (
 	"fmt"
 )
 
-// watchedReader notes each arrival of bytes, because a whole frame can take long on a slow network.
-type watchedReader struct{ conn *Conn }
+// activityReader notes each arrival of bytes, because a whole frame can take long on a slow network.
+type activityReader struct{ conn *Conn }
 
 // Read implements io.Reader.
-func (r watchedReader) Read(into []byte) (int, error) {
+func (r activityReader) Read(into []byte) (int, error) {
 	n, err := r.conn.network.Read(into)
 	if n > 0 {
-		r.conn.heard.Store(true)
+		r.conn.received.Store(true)
 	}
 	return n, err
 }
 
 func (c *Conn) read() error {
-	frames := newFrameReader(watchedReader{c})
+	frames := newFrameReader(activityReader{c})
 	for {
 		m, name, err := frames.next()
 		if err != nil || c.ctx.Err() != nil {
@@ -35,7 +35,7 @@ func (c *Conn) read() error {
 		case cancelFrame:
 			c.cancelHandler(m.id)
 		case replyFrame, errorFrame:
-			if replies := c.takeWaiting(m.id); replies != nil {
+			if replies := c.takePendingCall(m.id); replies != nil {
 				replies <- m
 			}
 		}
@@ -50,7 +50,7 @@ func (c *Conn) startHandler(call message, method []byte) {
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.mu.Lock()
-	c.running[call.id] = cancel
+	c.runningHandlers[call.id] = cancel
 	c.mu.Unlock()
 	c.work.Go(func() {
 		defer c.cancelHandler(call.id)
@@ -63,8 +63,8 @@ func (c *Conn) startHandler(call message, method []byte) {
 
 func (c *Conn) cancelHandler(id uint64) {
 	c.mu.Lock()
-	cancel := c.running[id]
-	delete(c.running, id)
+	cancel := c.runningHandlers[id]
+	delete(c.runningHandlers, id)
 	c.mu.Unlock()
 	if cancel != nil {
 		cancel()

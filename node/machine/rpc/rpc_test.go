@@ -57,8 +57,8 @@ func TestCallsInBothDirections(t *testing.T) {
 		a.Start()
 		b.Start()
 		calls.Wait()
-		if synctest.Wait(); a.Queued()+len(a.waiting)+len(a.running) != 0 {
-			t.Errorf("left over: %d bytes, %v, %v", a.Queued(), a.waiting, a.running)
+		if synctest.Wait(); a.Queued()+len(a.pendingCalls)+len(a.runningHandlers) != 0 {
+			t.Errorf("left over: %d bytes, %v, %v", a.Queued(), a.pendingCalls, a.runningHandlers)
 		}
 	})
 }

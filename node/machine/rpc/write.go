@@ -31,7 +31,7 @@ type outbox struct {
 	mu        sync.Mutex
 	full      [][]byte   // buffers of frames, oldest first
 	open      []byte     // the frames after those
-	transfers []transfer // they take turns
+	transfers []transfer // served round-robin
 }
 
 func (o *outbox) add(h header, name string, body []byte) error {
@@ -39,11 +39,11 @@ func (o *outbox) add(h header, name string, body []byte) error {
 		return fmt.Errorf("the other machine reads too slowly: %d bytes wait to be sent", queued)
 	}
 	o.mu.Lock()
-	rest := o.frame(h, name, body)
+	rest := o.queueFrame(h, name, body)
 	for h.kind == notifyFrame && rest != nil { // nothing may overtake a notification
-		rest = o.frame(h, name, rest)
+		rest = o.queueFrame(h, name, rest)
 	}
-	o.postpone(transfer{h, name, rest})
+	o.queueTransfer(transfer{h, name, rest})
 	o.mu.Unlock()
 	select {
 	case o.ready <- struct{}{}:
@@ -52,8 +52,8 @@ func (o *outbox) add(h header, name string, body []byte) error {
 	return nil
 }
 
-// frame queues the first chunk of body. Like postpone, it needs the lock.
-func (o *outbox) frame(h header, name string, body []byte) (rest []byte) {
+// queueFrame queues the first chunk of body. Like queueTransfer, it needs the lock.
+func (o *outbox) queueFrame(h header, name string, body []byte) (rest []byte) {
 	if len(o.open) >= writeBytes {
 		o.full = append(o.full, o.open)
 		o.open = make([]byte, 0, writeBytes+frameHeaderBytes+maxNameBytes+chunkBytes)
@@ -64,7 +64,7 @@ func (o *outbox) frame(h header, name string, body []byte) (rest []byte) {
 	return rest
 }
 
-func (o *outbox) postpone(t transfer) {
+func (o *outbox) queueTransfer(t transfer) {
 	if t.rest != nil {
 		o.transfers = append(o.transfers, t)
 		o.unframed.Add(int64(len(t.rest)))
@@ -78,8 +78,8 @@ func (o *outbox) removeTransfer(i int) transfer {
 	return t
 }
 
-// withdraw stops sending a large message.
-func (o *outbox) withdraw(h header) {
+// cancelTransfer stops sending a large message.
+func (o *outbox) cancelTransfer(h header) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if i := slices.IndexFunc(o.transfers, func(t transfer) bool { return t.header == h }); i >= 0 {
@@ -94,8 +94,8 @@ func (o *outbox) take(spare []byte) (frames []byte) {
 	defer o.mu.Unlock()
 	if len(o.transfers) > 0 {
 		t := o.removeTransfer(0)
-		t.rest = o.frame(t.header, t.name, t.rest)
-		o.postpone(t)
+		t.rest = o.queueFrame(t.header, t.name, t.rest)
+		o.queueTransfer(t)
 	}
 	if len(o.full) > 0 {
 		frames, o.full[0] = o.full[0], nil

@@ -19,9 +19,9 @@ const (
 type filter struct {
 	complete atomic.Bool // it has all keys of its space
 
-	mu     sync.Mutex
-	layers [][]uint64
-	room   int // keys that the last layer still takes
+	mu        sync.Mutex
+	layers    [][]uint64
+	remaining int // how many more keys fit in the last layer
 }
 
 func hashOf(key []byte) uint64 { return xxhash.Sum64(key) }
@@ -58,7 +58,7 @@ func (f *filter) add(key []byte, reserve func(bytes int64) bool) bool {
 	if f.has(hash) {
 		return true
 	}
-	if f.room == 0 {
+	if f.remaining == 0 {
 		words := firstLayerWords
 		if n := len(f.layers); n > 0 {
 			words = layerGrowth * len(f.layers[n-1])
@@ -66,9 +66,9 @@ func (f *filter) add(key []byte, reserve func(bytes int64) bool) bool {
 		if !reserve(8 * int64(words)) {
 			return false
 		}
-		f.layers, f.room = append(f.layers, make([]uint64, words)), words*keysPerWord
+		f.layers, f.remaining = append(f.layers, make([]uint64, words)), words*keysPerWord
 	}
 	*wordOf(f.layers[len(f.layers)-1], hash) |= bitsOf(hash)
-	f.room--
+	f.remaining--
 	return true
 }

@@ -1,9 +1,9 @@
 // Package keyfilter answers lookups of absent keys from memory. Every insert with a caller-chosen key makes such a lookup, which would
 // otherwise search all memtables and levels of the store.
 //
-// A key space gets a Bloom filter once its failed lookups have cost more than a scan of it. Writes add their keys before they become
-// visible, and the scan adds the older keys, so the filter has no false negatives. It says nothing about snapshots,
-// which may have keys that were deleted before the scan.
+// A key space (the keys with one prefix; see Space) gets a Bloom filter once its failed lookups have cost more than a scan of
+// it. Writes add their keys before they become visible, and the scan adds the older keys, so the filter has no false negatives.
+// It says nothing about snapshots, which may have keys that were deleted before the scan.
 //
 // Keys are never removed. When the filters outgrow their budget, all are dropped, and the spaces that still need one get a new one.
 package keyfilter
@@ -22,8 +22,8 @@ const (
 	minMisses = 1024
 	// bytesPerMiss is how many stored bytes a scan may read for each failed lookup.
 	bytesPerMiss = 256
-	// counters is the number of spaces whose failed lookups are counted at a time.
-	counters = 64
+	// numMissCounters is the number of spaces whose failed lookups are counted at a time.
+	numMissCounters = 64
 )
 
 // Source is the store whose keys are filtered.
@@ -40,10 +40,10 @@ type Set struct {
 	closed   atomic.Bool
 	building sync.Mutex      // held by the one build that may run, and from Close on
 	tooLarge map[Space]int64 // the stored bytes of spaces that overflowed the budget; guarded by building
-	writes   sync.RWMutex    // shared by running writes, so that a new filter can wait for those that do not know it
+	writes   sync.RWMutex    // read-locked during each write, so that build can wait for writes that began before its filter existed
 
 	mu     sync.Mutex
-	misses [counters]missCount
+	misses [numMissCounters]missCount
 }
 
 // generation is an immutable list of filters. Its copies share bytes, the memory that was requested since the last dropAll.
@@ -74,11 +74,11 @@ func (s *Set) dropAll() { s.current.Store(&generation{map[Space]*filter{}, new(a
 
 // Absent is true only if the store does not have the key.
 func (s *Set) Absent(key []byte) bool {
-	f := s.current.Load().of(key)
+	f := s.current.Load().filterFor(key)
 	return f != nil && f.complete.Load() && !f.mayContain(key)
 }
 
-func (g *generation) of(key []byte) *filter {
+func (g *generation) filterFor(key []byte) *filter {
 	if len(key) < SpaceBytes {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (s *Set) BeginWrite(batch iter.Seq[kv.Operation]) {
 		return
 	}
 	for op := range batch {
-		if f := g.of(op.Key); f != nil && op.Kind == kv.OpSet && !s.add(g, f, op.Key) {
+		if f := g.filterFor(op.Key); f != nil && op.Kind == kv.OpSet && !s.add(g, f, op.Key) {
 			return
 		}
 	}
@@ -113,11 +113,11 @@ func (s *Set) add(g *generation, f *filter, key []byte) bool {
 
 // Missed records that a lookup in the store did not find a key. It may start to build a filter in the background.
 func (s *Set) Missed(key []byte) {
-	if len(key) < SpaceBytes || s.current.Load().of(key) != nil {
+	if len(key) < SpaceBytes || s.current.Load().filterFor(key) != nil {
 		return
 	}
 	space := Space(key)
-	misses := s.count(space, 1)
+	misses := s.addMisses(space, 1)
 	if misses == 0 || misses%minMisses != 0 || !s.building.TryLock() {
 		return
 	}
@@ -135,15 +135,15 @@ func (s *Set) Missed(key []byte) {
 		if size > 0 && used.Load()-before > s.budget*3/4 && used.Load() > s.budget {
 			s.tooLarge[space] = size
 		}
-		s.count(space, -misses)
+		s.addMisses(space, -misses)
 	}()
 }
 
-// count changes the number of failed lookups of a space, and returns it. Of the spaces that share a counter, the most frequent keeps it.
-func (s *Set) count(space Space, delta int64) int64 {
+// addMisses changes the number of failed lookups of a space, and returns it. Of the spaces that share a counter, the most frequent keeps it.
+func (s *Set) addMisses(space Space, delta int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := &s.misses[hashOf(space[:])%counters]
+	c := &s.misses[hashOf(space[:])%numMissCounters]
 	if c.space != space && c.count > 0 {
 		c.count--
 		return 0
@@ -173,9 +173,9 @@ func (s *Set) scan(g *generation, space Space) bool {
 	if err != nil {
 		return false
 	}
-	f, whole := g.filters[space], true
-	for whole && it.Next() {
-		whole = !s.closed.Load() && s.add(g, f, it.Key())
+	f, complete := g.filters[space], true
+	for complete && it.Next() {
+		complete = !s.closed.Load() && s.add(g, f, it.Key())
 	}
-	return it.Close() == nil && whole
+	return it.Close() == nil && complete
 }

@@ -14,8 +14,8 @@ const (
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 10 * time.Second
 
-	// Pebble holds no lock in these functions. It repeats them at once when they fail on a damaged table: the first if
-	// the table is in level 0, the second always.
+	// These stack frames identify Pebble functions that hold no lock, so it is safe to sleep in them. Pebble retries them at once
+	// when they fail on a damaged table: the first if the table is in level 0, the second always.
 	compactionFrame = ".compactAndWrite("
 	tableStatsFrame = ".scanReadStateTableStats("
 )
@@ -24,7 +24,7 @@ const (
 type backoff struct {
 	ctx   context.Context
 	stop  context.CancelFunc // ends all pauses, because closing waits for the jobs
-	delay atomic.Int64       // of the last pause
+	delay atomic.Int64       // length of the last pause
 }
 
 // pauseIn sleeps, twice as long each time, if the call stack contains frame. Only the stack distinguishes

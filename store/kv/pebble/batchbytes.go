@@ -11,14 +11,14 @@ import (
 
 // BatchBytes returns a copy of the operations of a batch that has not been applied, in Pebble's batch format.
 func BatchBytes(b kv.Batch) ([]byte, error) {
-	own, ok := b.(*batch)
+	concrete, ok := b.(*batch)
 	if !ok {
 		return nil, fmt.Errorf("batch of type %T was not made by a store on disk", b)
 	}
-	if own.err != nil {
-		return nil, own.err
+	if concrete.err != nil {
+		return nil, concrete.err
 	}
-	return bytes.Clone(own.made().Repr()), nil
+	return bytes.Clone(concrete.made().Repr()), nil
 }
 
 // TakeBatch is BatchBytes for a batch that is applied elsewhere. It releases the batch, which then counts as applied.
@@ -27,9 +27,9 @@ func TakeBatch(b kv.Batch) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	own := b.(*batch)
-	own.err = errApplied
-	return data, own.b.Close()
+	concrete := b.(*batch)
+	concrete.err = errApplied
+	return data, concrete.b.Close()
 }
 
 // BatchOf returns a batch with a copy of the operations that BatchBytes has encoded. More can be added.

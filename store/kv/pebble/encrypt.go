@@ -15,13 +15,13 @@ import (
 // encryption is the state of an encrypted store: its data keys, and the background task that rewrites files whose
 // encryption does not match the current keys. It is zero for a plain store.
 type encryption struct {
-	ring         *encrypted.Ring
-	saved        bool // the ring on disk is up to date
-	files        *encrypted.FS
-	covers       func(name string) bool // selects the files that the rewriter handles
-	pendingBytes atomic.Int64           // bytes that are still to be rewritten
-	stop         context.CancelFunc
-	done         chan struct{}
+	ring          *encrypted.Ring
+	saved         bool // the ring on disk is up to date
+	files         *encrypted.FS
+	shouldRewrite func(name string) bool // selects the files that the rewriter handles
+	pendingBytes  atomic.Int64           // bytes that are still to be rewritten
+	stop          context.CancelFunc
+	done          chan struct{}
 }
 
 // loadRing returns the key ring, which holds the data keys of the store in dir. The ring is nil for a plain store that is opened without a key.
@@ -82,7 +82,7 @@ func (v *encryption) copyKeysTo(dir string) (version int, err error) {
 		return FormatVersion, nil
 	}
 	if v.files.Plaintext() {
-		if plain, err := v.files.Plain(dir); err != nil || plain {
+		if plain, err := v.files.IsAllPlaintext(dir); err != nil || plain {
 			return FormatVersion, err
 		}
 	}
@@ -111,7 +111,7 @@ func (d *DB) Files() disk.FS {
 	return d.encryption.files
 }
 
-// stopRewriter ends the background pass.
+// stopRewriter cancels the rewriter and waits for it.
 func (v *encryption) stopRewriter() {
 	if v.stop != nil {
 		v.stop()

@@ -21,10 +21,10 @@ import (
 // write-ahead log is encrypted with a key that all groups share.
 type Groups func(key []byte) (group string, end []byte)
 
-// ofTable returns the group of a newly written table, and fails while the table is incomplete. A table that spans several groups, because it was
+// groupOfTable returns the group of a newly written table, and fails while the table is incomplete. A table that spans several groups, because it was
 // written before they were separated, has none.
-func (g Groups) ofTable(content io.ReaderAt, size int64) (group string, err error) {
-	readable, err := sstable.NewSimpleReadable(table{content, size})
+func (g Groups) groupOfTable(content io.ReaderAt, size int64) (group string, err error) {
+	readable, err := sstable.NewSimpleReadable(tableReader{content, size})
 	if err != nil {
 		return "", err
 	}
@@ -76,14 +76,14 @@ func boundaryKeys(r *sstable.Reader) (keys [][]byte, err error) {
 	return append(keys, append([]byte(nil), last.Start...)), nil
 }
 
-// table presents a file that is still being written to Pebble's table reader.
-type table struct {
+// tableReader presents a file that is still being written to Pebble's table reader.
+type tableReader struct {
 	io.ReaderAt
 	size int64
 }
 
-func (t table) Close() error                { return nil }
-func (t table) Stat() (vfs.FileInfo, error) { return tableInfo{size: t.size}, nil }
+func (t tableReader) Close() error                { return nil }
+func (t tableReader) Stat() (vfs.FileInfo, error) { return tableInfo{size: t.size}, nil }
 
 type tableInfo struct {
 	vfs.FileInfo

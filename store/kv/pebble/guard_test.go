@@ -42,8 +42,8 @@ func TestTablesArePaced(t *testing.T) {
 		time.Sleep(time.Second)
 		for name, want := range map[string]time.Duration{"store/000001.log": 0, "store/000002.sst": time.Second} {
 			f := &file{File: slowFile{}, g: g, name: name}
-			if _, err := f.Write([]byte("block")); err != nil || f.pacer.next != want {
-				t.Errorf("%s: next yield at %v, want %v; %v", name, f.pacer.next, want, err)
+			if _, err := f.Write([]byte("block")); err != nil || f.pacer.nextYield != want {
+				t.Errorf("%s: next yield at %v, want %v; %v", name, f.pacer.nextYield, want, err)
 			}
 		}
 	})

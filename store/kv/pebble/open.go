@@ -38,7 +38,7 @@ func lockFolder(f disk.FS, dir string) (*pebble.Lock, error) {
 		return nil, unusableFolderError(dir, err)
 	}
 	lock, err := pebble.LockDirectory(dir, f)
-	if err != nil && isHeld(err) {
+	if err != nil && isLockHeld(err) {
 		return nil, fmt.Errorf("open store %s: %w: %w", dir, kv.ErrLocked, err)
 	}
 	if err != nil {
@@ -47,9 +47,9 @@ func lockFolder(f disk.FS, dir string) (*pebble.Lock, error) {
 	return lock, nil
 }
 
-// isHeld distinguishes a lock that is held from a lock file that cannot be created or locked. Pebble returns the bare
+// isLockHeld distinguishes a lock that is held from a lock file that cannot be created or locked. Pebble returns the bare
 // fcntl error if another process holds the lock, and an error without an errno if this process does.
-func isHeld(err error) bool {
+func isLockHeld(err error) bool {
 	var opening *fs.PathError
 	if errors.As(err, &opening) {
 		return false
@@ -82,7 +82,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 	if len(tails.damage) > 0 {
 		return nil, (&Report{Damage: tails.damage}).Err()
 	}
-	writeErr := checkRoom(o.FS, dir, minOpenBytes)
+	writeErr := checkFreeSpace(o.FS, dir, minOpenBytes)
 	if writeErr == nil {
 		var db *DB
 		if db, writeErr = openWritable(newDB(dir, lock, o, ring, saved), o, version); writeErr == nil {
@@ -116,9 +116,9 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 		d.encryption.files = encrypted.New(o.FS, ring)
 		if o.Groups != nil && !o.Keys.Plain() {
 			d.Groups = o.Groups
-			d.encryption.files.Group(isTable, d.Groups.ofTable)
+			d.encryption.files.Group(isTable, d.Groups.groupOfTable)
 		}
-		d.encryption.covers = func(name string) bool { return IsFile(name) || o.Beside != nil && o.Beside(name) }
+		d.encryption.shouldRewrite = func(name string) bool { return IsFile(name) || o.Beside != nil && o.Beside(name) }
 	}
 	d.spaces = newBusySpaces(o.MemtableBytes)
 	d.filters = keyfilter.New(d, o.MemtableBytes/4)
@@ -134,7 +134,7 @@ func openWritable(d *DB, o Options, version int) (*DB, error) {
 	if err := removeOrphanedMarkers(o.FS, d.dir); err != nil {
 		return nil, mark(err)
 	}
-	if err := removeClean(o.FS, d.dir); err != nil {
+	if err := removeCleanFile(o.FS, d.dir); err != nil {
 		return nil, mark(err)
 	}
 	engine := o.engine(d)
@@ -168,9 +168,9 @@ func openEngine(dir string, o *pebble.Options) (db *pebble.DB, err error) {
 // store stays read-only until it is reopened, which can succeed once Room returns nil.
 func (d *DB) ReadOnly() error { return d.readOnly }
 
-// Room returns nil if a read-only store can be reopened for writing. The error is marked kv.ErrFull if the cause is a
-// lack of space.
-func (d *DB) Room() error { return checkRoom(d.guard.FS, d.dir, d.RoomNeeded()) }
+// Room checks for disk space. It returns nil if a read-only store can be reopened for writing. The error is marked kv.ErrFull
+// if the cause is a lack of space.
+func (d *DB) Room() error { return checkFreeSpace(d.guard.FS, d.dir, d.RoomNeeded()) }
 
 // RoomNeeded estimates the free bytes needed to reopen a read-only store for writing, which flushes the logs to tables.
 func (d *DB) RoomNeeded() int64 {
@@ -188,21 +188,21 @@ func (d *DB) RoomNeeded() int64 {
 }
 
 const (
-	// roomFile is the temporary file with which checkRoom tests for space.
-	roomFile = "SELVEDGE-ROOM"
+	// spaceProbeFile is the temporary file with which checkFreeSpace tests for space.
+	spaceProbeFile = "SELVEDGE-ROOM"
 	// minOpenBytes covers the files other than tables that opening writes: a manifest, the options and the start of a
 	// log.
 	minOpenBytes = 4 << 20
 )
 
-// checkRoom checks that need bytes can be written. It creates a file, because the free space of the disk reflects
+// checkFreeSpace checks that need bytes can be written. It creates a file, because the free space of the disk reflects
 // neither quotas nor permissions.
-func checkRoom(f disk.FS, dir string, need int64) error {
-	_ = f.Remove(f.PathJoin(dir, roomFile)) // a process that was killed may have left it
+func checkFreeSpace(f disk.FS, dir string, need int64) error {
+	_ = f.Remove(f.PathJoin(dir, spaceProbeFile)) // a process that was killed may have left it
 	if usage, err := f.GetDiskUsage(dir); err == nil && usage.AvailBytes < uint64(need) {
 		return fmt.Errorf("%w: %d KiB are free, and opening the store needs %d KiB: free room", kv.ErrFull, usage.AvailBytes>>10, need>>10)
 	}
-	if err := disk.TryRoom(f, f.PathJoin(dir, roomFile), need); err != nil {
+	if err := disk.TryRoom(f, f.PathJoin(dir, spaceProbeFile), need); err != nil {
 		return unusableFolderError(dir, err)
 	}
 	return nil

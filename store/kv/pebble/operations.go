@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// operations visits the changes of keys in a batch. It stops at a malformed one, which is fatal for the commit.
+// operations iterates over the sets and deletions in a batch. It stops at a malformed one, which is fatal for the commit.
 func operations(b *pebble.Batch) iter.Seq[kv.Operation] {
 	return func(yield func(kv.Operation) bool) {
 		reader := b.Reader()

@@ -11,18 +11,18 @@ import (
 // Both run for a long time. If they never yield on a machine with few processors, a commit waits for preemption at each goroutine that it
 // passes through. But in a busy process one yield takes a whole pass of the run queue, so a flush that yields at every block falls behind, the
 // memtables fill up, and all commits stall. Each yield is therefore followed by a period without yields.
-type pacer struct{ next time.Duration }
+type pacer struct{ nextYield time.Duration }
 
-// waitPerRun is the maximum ratio of a writer's time in yields to its running time.
-const waitPerRun = 4
+// maxYieldRatio is the maximum ratio of a writer's time in yields to its running time.
+const maxYieldRatio = 4
 
 // pace yields, unless the period that follows the last yield has not ended.
 func (p *pacer) pace(clock env.Clock, yield func()) {
 	began := clock.Monotonic()
-	if began < p.next {
+	if began < p.nextYield {
 		return
 	}
 	yield()
 	now := clock.Monotonic()
-	p.next = now + (now-began)/waitPerRun
+	p.nextYield = now + (now-began)/maxYieldRatio
 }

@@ -22,10 +22,10 @@ const (
 	// manifestBytes is the size from which Pebble replaces a manifest that has more edits than live tables. Pebble has no call that forces
 	// this, so a purge pads the manifest up to this size.
 	manifestBytes = 256 << 10
-	// purgeSublevels is the depth of level 0 at which a purge stops flushing, well before writes would stall.
-	purgeSublevels = 8
-	readerTimeout  = time.Minute
-	purgePoll      = 5 * time.Millisecond
+	// maxPurgeSublevels is the depth of level 0 at which a purge stops flushing, well before writes would stall.
+	maxPurgeSublevels = 8
+	readerTimeout     = time.Minute
+	purgePollInterval = 5 * time.Millisecond
 )
 
 // Purge removes deleted data from the files of a store.
@@ -57,15 +57,15 @@ func (p Purge) Run(ctx context.Context) error {
 	return cmp.Or(disk.SyncDir(d.disk, d.dir), d.guard.fatal())
 }
 
-// until polls a condition.
-func (p Purge) until(ctx context.Context, what string, done func() (bool, error)) error {
+// pollUntil calls done until it returns true or an error. what names the awaited event in error messages.
+func (p Purge) pollUntil(ctx context.Context, what string, done func() (bool, error)) error {
 	for {
 		began := p.Store.guard.clock.Monotonic()
 		ok, err := done()
 		if err = cmp.Or(p.Store.guard.fatal(), err); ok || err != nil {
 			return err
 		}
-		pause := min(max(purgePoll, p.Store.guard.clock.Monotonic()-began), 20*purgePoll)
+		pause := min(max(purgePollInterval, p.Store.guard.clock.Monotonic()-began), 20*purgePollInterval)
 		if err := env.Sleep(ctx, p.Store.guard.clock, pause); err != nil {
 			return fmt.Errorf("waiting for %s: %w", what, err)
 		}
@@ -75,12 +75,12 @@ func (p Purge) until(ctx context.Context, what string, done func() (bool, error)
 func (p Purge) awaitReaders(ctx context.Context, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, readerTimeout)
 	defer cancel()
-	return p.until(ctx, "a query, transaction or backup that still reads an older state", done)
+	return p.pollUntil(ctx, "a query, transaction or backup that still reads an older state", done)
 }
 
-// cover unsets a range key over each range. The store has no range keys, so no data changes. But every table below such a
+// markForRewrite unsets a range key over each range. The store has no range keys, so no data changes. But every table below such a
 // marker is rewritten on its way down, even one that a compaction would only move, or would skip in the last level.
-func (p Purge) cover(ranges ...Range) (pebble.SeqNum, error) {
+func (p Purge) markForRewrite(ranges ...Range) (pebble.SeqNum, error) {
 	b := p.Store.db.NewBatch()
 	for _, r := range ranges {
 		if err := b.RangeKeyUnset(r.Lower, r.Upper, nil, nil); err != nil {
@@ -93,15 +93,16 @@ func (p Purge) cover(ranges ...Range) (pebble.SeqNum, error) {
 	return b.SeqNum(), b.Close()
 }
 
-// narrow returns a range without data, whose upper bound is longer than its lower one by padding.
-func (p Purge) narrow(padding int) Range {
+// tinyRange returns a range without data, whose upper bound is longer than its lower one by padding.
+func (p Purge) tinyRange(padding int) Range {
 	lower := p.Ranges[0].Lower
 	return Range{lower, slices.Concat(lower, make([]byte, padding))}
 }
 
-// coverAndFlush waits between its two steps until older snapshots are closed. Compactions would keep deleted data and the markers for them.
-func (p Purge) coverAndFlush(ctx context.Context, ranges ...Range) error {
-	written, err := p.cover(ranges...)
+// markAndFlush calls markForRewrite, waits until older snapshots are closed, and flushes. While such a snapshot is open,
+// compactions would keep the deleted data and the markers.
+func (p Purge) markAndFlush(ctx context.Context, ranges ...Range) error {
+	written, err := p.markForRewrite(ranges...)
 	if err != nil {
 		return err
 	}
@@ -138,11 +139,11 @@ func (p Purge) overlaps(t *pebble.SSTableInfo) bool {
 // rewriteTables compacts until no table that could hold data of the ranges is live. That includes all virtual tables, because their
 // files have keys beyond their bounds.
 func (p Purge) rewriteTables(ctx context.Context) error {
-	if err := p.coverAndFlush(ctx, p.narrow(1)); err != nil {
+	if err := p.markAndFlush(ctx, p.tinyRange(1)); err != nil {
 		return err
 	}
 	stale, first := map[uint64]bool{}, true
-	return p.until(ctx, "the compaction", func() (bool, error) {
+	return p.pollUntil(ctx, "the compaction", func() (bool, error) {
 		levels, err := p.Store.db.SSTables()
 		if err != nil {
 			return false, err
@@ -162,7 +163,7 @@ func (p Purge) rewriteTables(ctx context.Context) error {
 		if len(ranges) == 0 {
 			return true, nil
 		}
-		err = p.coverAndFlush(ctx, ranges...)
+		err = p.markAndFlush(ctx, ranges...)
 		for i := 0; err == nil && i < len(ranges); i++ {
 			err = p.Store.db.Compact(ctx, ranges[i].Lower, ranges[i].Upper, false)
 		}
@@ -170,8 +171,8 @@ func (p Purge) rewriteTables(ctx context.Context) error {
 	})
 }
 
-// list returns the names of some files of the store.
-func (p Purge) list(wanted func(name string) bool) ([]string, error) {
+// listFiles returns the names in the store's directory that wanted accepts.
+func (p Purge) listFiles(wanted func(name string) bool) ([]string, error) {
 	names, err := p.Store.disk.List(p.Store.dir)
 	return slices.DeleteFunc(names, func(name string) bool { return !wanted(name) }), err
 }
@@ -185,16 +186,16 @@ func (p Purge) replaceLogs(ctx context.Context) error {
 	if err := p.flush(ctx); err != nil { // lets Pebble finish recycling a log file, if it has begun to
 		return err
 	}
-	old, err := p.list(func(name string) bool { return IsFile(name) && strings.HasSuffix(name, ".log") || g.isManifest(name) })
+	old, err := p.listFiles(func(name string) bool { return IsFile(name) && strings.HasSuffix(name, ".log") || g.isManifest(name) })
 	if err != nil {
 		return err
 	}
-	return p.until(ctx, "the replacement of the write-ahead log and the manifest", func() (bool, error) {
-		left, err := p.list(func(name string) bool { return slices.Contains(old, name) })
-		if err != nil || len(left) == 0 || p.Store.db.Metrics().Levels[0].Sublevels >= purgeSublevels {
+	return p.pollUntil(ctx, "the replacement of the write-ahead log and the manifest", func() (bool, error) {
+		left, err := p.listFiles(func(name string) bool { return slices.Contains(old, name) })
+		if err != nil || len(left) == 0 || p.Store.db.Metrics().Levels[0].Sublevels >= maxPurgeSublevels {
 			return len(left) == 0, err
 		}
-		if _, err := p.cover(p.narrow(p.manifestPadding())); err != nil {
+		if _, err := p.markForRewrite(p.tinyRange(p.manifestPadding())); err != nil {
 			return false, err
 		}
 		return false, p.flush(ctx)
@@ -211,7 +212,7 @@ func (p Purge) manifestPadding() int {
 
 // awaitObsoleteTables waits until each table file is live or deleted.
 func (p Purge) awaitObsoleteTables(ctx context.Context) error {
-	names, err := p.list(isTable)
+	names, err := p.listFiles(isTable)
 	if err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func (p Purge) awaitObsoleteTables(ctx context.Context) error {
 		for _, t := range live {
 			delete(awaited, t.name)
 		}
-		left, err := p.list(func(name string) bool { return awaited[name] })
+		left, err := p.listFiles(func(name string) bool { return awaited[name] })
 		return len(left) == 0, err
 	})
 }

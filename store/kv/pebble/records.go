@@ -10,50 +10,51 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// The library's reader stops without an error at the first invalid record of the newest log and of the manifest, and does not say what
-// follows. This file reads the same format to find out. Both files consist of blocks, and a record is one or more chunks:
+// Pebble's reader stops without an error at the first invalid record of the newest write-ahead log and of the manifest, and
+// does not say what follows. This file reads the same format to find out. Both files consist of blocks, and a record is one or
+// more chunks:
 //
 //	checksum u32 | length u16 | type u8 | log number u32, from type 5 | synced offset u64, from type 9 | payload
 //
 // The types come in groups of four: a whole record, and its first, middle and last chunk. Zeros pad the end of a block that is too
 // short for a header.
 const (
-	blockBytes       = 32 << 10
-	manifestHeader   = 7
-	recycledHeader   = 11
-	logHeader        = 19
-	firstLogType     = 5
-	firstSyncedType  = 9
-	lastType         = 12
-	checksumConstant = 0xa282ead8 // Pebble adds it to the rotated CRC
+	blockBytes          = 32 << 10
+	manifestHeaderBytes = 7
+	recycledHeaderBytes = 11
+	logHeaderBytes      = 19
+	firstLogType        = 5
+	firstSyncedType     = 9
+	lastType            = 12
+	checksumConstant    = 0xa282ead8 // Pebble adds it to the rotated CRC
 )
 
 // recordScan is the result of scanning a log or a manifest.
 type recordScan struct {
-	intact int64 // bytes that the library reads: whole records, their padding and the mark of a closed log
-	used   int64 // bytes up to the last data of this log; zeros may follow, or in a reused file data of an earlier log
-	later  int   // valid records after the first invalid chunk
-	synced bool  // a later record shows that the invalid chunk had been synced
-	size   int64
-	// unflushed is the number of the oldest log that is not flushed to tables, according to the intact records of a
+	intact           int64 // bytes that Pebble reads: whole records, their padding and the end mark of a closed log
+	used             int64 // bytes up to the last data of this log; zeros may follow, or in a reused file data of an earlier log
+	laterRecords     int   // valid records after the first invalid chunk
+	invalidWasSynced bool  // a later record shows that the invalid chunk had been synced
+	size             int64
+	// minUnflushedLog is the number of the oldest log that is not flushed to tables, according to the intact records of a
 	// manifest.
-	unflushed uint64
+	minUnflushedLog uint64
 }
 
 type chunk struct {
-	size        int
-	first, last bool  // of its record
-	synced      int64 // the offset up to which the log was synced when the chunk was written
+	size         int
+	first, last  bool  // whether the chunk starts or ends its record
+	syncedOffset int64 // the offset up to which the log was synced when the chunk was written
 }
 
 // recordScanner reads one file block by block.
 type recordScanner struct {
 	recordScan
-	number  uint32 // of the log, 0 for a manifest
-	table   *crc32.Table
-	invalid int64  // offset of the first invalid chunk, -1 before it
-	closed  bool   // the log's end mark was found
-	pending uint64 // becomes unflushed when the current record is complete
+	number        uint32 // the log's file number; 0 for a manifest
+	table         *crc32.Table
+	invalidOffset int64  // offset of the first invalid chunk, -1 before it
+	closed        bool   // the log's end mark was found
+	pending       uint64 // becomes minUnflushedLog when the current record is complete
 }
 
 // scanRecords reads a log with the given number, or a manifest with the number 0.
@@ -63,7 +64,7 @@ func scanRecords(f disk.FS, name string, number uint32) (_ recordScan, err error
 		return recordScan{}, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	s := recordScanner{number: number, table: crc32.MakeTable(crc32.Castagnoli), invalid: -1}
+	s := recordScanner{number: number, table: crc32.MakeTable(crc32.Castagnoli), invalidOffset: -1}
 	block := make([]byte, blockBytes)
 	for !s.closed {
 		n, err := io.ReadFull(file, block)
@@ -83,23 +84,23 @@ func scanRecords(f disk.FS, name string, number uint32) (_ recordScan, err error
 
 // readChunks reads the valid chunks of a block, and returns where they end.
 func (s *recordScanner) readChunks(block []byte) (at int) {
-	for s.invalid < 0 && at < len(block) {
+	for s.invalidOffset < 0 && at < len(block) {
 		rest := block[at:]
-		c, valid := s.chunk(rest)
+		c, valid := s.parseChunk(rest)
 		switch {
 		case s.isEndMark(rest):
-			c, s.closed = chunk{size: recycledHeader, last: s.intact == s.used}, true
+			c, s.closed = chunk{size: recycledHeaderBytes, last: s.intact == s.used}, true
 		case !valid && len(block) == blockBytes && s.isPadding(rest):
 			c = chunk{size: len(rest), last: s.intact == s.used}
 		case !valid:
 			s.markInvalid(rest, s.size+int64(at))
 			return at
 		case s.number == 0 && c.first:
-			s.pending = max(s.pending, unflushedLog(rest[manifestHeader:c.size]))
+			s.pending = max(s.pending, unflushedLog(rest[manifestHeaderBytes:c.size]))
 		}
 		at += c.size
 		if s.used = s.size + int64(at); c.last {
-			s.intact, s.unflushed = s.used, s.pending
+			s.intact, s.minUnflushedLog = s.used, s.pending
 		}
 		if s.closed {
 			return len(block)
@@ -124,18 +125,18 @@ func unflushedLog(edit []byte) uint64 {
 // markInvalid records the first invalid chunk. It counts as used unless it may be left over from an earlier log in the
 // same file.
 func (s *recordScanner) markInvalid(rest []byte, offset int64) {
-	s.invalid = offset
+	s.invalidOffset = offset
 	if isZero(rest) {
 		return
 	}
 	size := len(rest)
-	if len(rest) >= recycledHeader {
+	if len(rest) >= recycledHeaderBytes {
 		earlier := recordScanner{number: binary.LittleEndian.Uint32(rest[7:]), table: s.table}
-		_, valid := earlier.chunk(rest)
+		_, valid := earlier.parseChunk(rest)
 		if earlier.number != s.number && (valid || offset > 0) || rest[6] == firstLogType && isZero(rest[:6]) {
 			return
 		}
-		size = min(size, logHeader+int(binary.LittleEndian.Uint16(rest[4:])))
+		size = min(size, logHeaderBytes+int(binary.LittleEndian.Uint16(rest[4:])))
 	}
 	s.used = offset + int64(size)
 }
@@ -144,22 +145,22 @@ func (s *recordScanner) markInvalid(rest []byte, offset int64) {
 func (s *recordScanner) searchChunks(block []byte, at int) {
 	for ; at < len(block) && !s.closed; at++ {
 		if s.isEndMark(block[at:]) {
-			s.used, s.closed = s.size+int64(at+recycledHeader), true
-		} else if c, valid := s.chunk(block[at:]); valid {
+			s.used, s.closed = s.size+int64(at+recycledHeaderBytes), true
+		} else if c, valid := s.parseChunk(block[at:]); valid {
 			if c.first {
-				s.later++
+				s.laterRecords++
 			}
-			s.used, s.synced = s.size+int64(at+c.size), s.synced || c.synced > s.invalid
+			s.used, s.invalidWasSynced = s.size+int64(at+c.size), s.invalidWasSynced || c.syncedOffset > s.invalidOffset
 			at += c.size - 1
 		}
 	}
 }
 
-func (s *recordScanner) chunk(b []byte) (c chunk, valid bool) {
-	if len(b) < manifestHeader || b[6] == 0 || b[6] > lastType || (b[6] < firstLogType) != (s.number == 0) {
+func (s *recordScanner) parseChunk(b []byte) (c chunk, valid bool) {
+	if len(b) < manifestHeaderBytes || b[6] == 0 || b[6] > lastType || (b[6] < firstLogType) != (s.number == 0) {
 		return c, false
 	}
-	header := [...]int{manifestHeader, recycledHeader, logHeader}[(b[6]-1)/4]
+	header := [...]int{manifestHeaderBytes, recycledHeaderBytes, logHeaderBytes}[(b[6]-1)/4]
 	c.size = header + int(binary.LittleEndian.Uint16(b[4:]))
 	if c.size > len(b) || s.number != 0 && binary.LittleEndian.Uint32(b[7:]) != s.number {
 		return c, false
@@ -167,22 +168,22 @@ func (s *recordScanner) chunk(b []byte) (c chunk, valid bool) {
 	position := (b[6] - 1) % 4
 	c.first, c.last = position <= 1, position == 0 || position == 3
 	if b[6] >= firstSyncedType {
-		c.synced = int64(binary.LittleEndian.Uint64(b[recycledHeader:]))
+		c.syncedOffset = int64(binary.LittleEndian.Uint64(b[recycledHeaderBytes:]))
 	}
 	sum := crc32.Checksum(b[6:c.size], s.table)
 	return c, binary.LittleEndian.Uint32(b) == (sum>>15|sum<<17)+checksumConstant
 }
 
 // hasLongHeader reports whether b begins with a chunk that has a synced offset.
-func hasLongHeader(b []byte) bool { return len(b) >= logHeader && b[6] >= firstSyncedType }
+func hasLongHeader(b []byte) bool { return len(b) >= logHeaderBytes && b[6] >= firstSyncedType }
 
 // isEndMark recognises the empty chunk with the next log number that closes a log.
 func (s *recordScanner) isEndMark(b []byte) bool {
-	return s.number != 0 && len(b) >= recycledHeader && b[6] == firstLogType && isZero(b[:6]) && binary.LittleEndian.Uint32(b[7:]) == s.number+1
+	return s.number != 0 && len(b) >= recycledHeaderBytes && b[6] == firstLogType && isZero(b[:6]) && binary.LittleEndian.Uint32(b[7:]) == s.number+1
 }
 
 func (s *recordScanner) isPadding(rest []byte) bool {
-	return len(rest) < manifestHeader || s.number != 0 && len(rest) < logHeader && isZero(rest)
+	return len(rest) < manifestHeaderBytes || s.number != 0 && len(rest) < logHeaderBytes && isZero(rest)
 }
 
 func isZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }

@@ -27,7 +27,7 @@ func (r *reservations) add(fs disk.FS, name string, end int64) {
 	r.ends[name] = max(r.ends[name], end)
 }
 
-// rename follows a log that is reused, since it keeps its space.
+// rename moves the reservation of a recycled log to its new name, since the file keeps its space.
 func (r *reservations) rename(from, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -44,7 +44,7 @@ func (r rewriter) start() {
 
 func (r rewriter) rewrite(ctx context.Context) error {
 	v := r.encryption
-	stale, err := v.files.Stale(v.covers)
+	stale, err := v.files.Stale(v.shouldRewrite)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (r rewriter) rewrite(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := v.files.DropOld(); err != nil {
+	if err := v.files.DropUnusedKeys(); err != nil {
 		return err
 	}
 	return r.finishDecryption()
@@ -77,7 +77,7 @@ func (r rewriter) finishDecryption() error {
 	if !r.encryption.files.Plaintext() {
 		return nil
 	}
-	plain, err := r.encryption.files.Plain(r.dir)
+	plain, err := r.encryption.files.IsAllPlaintext(r.dir)
 	if err != nil || !plain {
 		return err
 	}

@@ -12,12 +12,12 @@ import (
 const (
 	minSortedOperations = 12
 	maxSortedBytes      = 4 << 20
-	maxSortedAverage    = 2 << 10 // bytes of an operation
+	maxSortedOpBytes    = 2 << 10 // on average over the batch
 )
 
 type pointOperation struct {
 	key, value []byte
-	deletes    bool
+	isDelete   bool
 }
 
 // sorter holds the buffers for sorting one batch.
@@ -30,7 +30,7 @@ type sorter struct {
 // directly follows the previous one, as log records and generated keys then do.
 func (b *batch) sort() error {
 	count := int(b.b.Count())
-	if count < minSortedOperations || b.b.Len() > min(maxSortedBytes, count*maxSortedAverage) {
+	if count < minSortedOperations || b.b.Len() > min(maxSortedBytes, count*maxSortedOpBytes) {
 		return nil
 	}
 	s, ok := b.db.sorters.Get().(*sorter)
@@ -54,7 +54,7 @@ func (b *batch) sort() error {
 }
 
 func (o *pointOperation) addTo(b *pebble.Batch) error {
-	if o.deletes {
+	if o.isDelete {
 		return b.Delete(o.key, nil)
 	}
 	return b.Set(o.key, o.value, nil)

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// sampleBytes is the sampling interval: one key is counted for so many written bytes.
+	// sampleBytes is the number of written bytes between two sampled keys.
 	sampleBytes = 64 << 10
 	// A space is busy if it fills at least minBusyBytes and 1/maxBusySpaces of a memtable. Lower limits would make too many small tables.
 	minBusyBytes  = 3 << 20
 	maxBusySpaces = 24
 )
 
-// busySpaces gives tables of their own to the key spaces (keys with a common prefix) that receive most of the writes.
+// busySpaces tracks the hot key spaces (keys with a common prefix), which receive most of the writes, so that each gets its own sstables.
 //
 // Logs and generated keys grow at their ends. A table with the new keys of two such spaces spans all old keys of the second, so its
 // compaction would rewrite them, and lookups of them would search it. A table of one space overlaps nothing.
@@ -34,7 +34,7 @@ func newBusySpaces(memtableBytes int64) *busySpaces {
 	return &busySpaces{window: int(memtableBytes / sampleBytes), counts: map[keyfilter.Space]int{}}
 }
 
-// sample records the keys of a batch that lie at multiples of sampleBytes. Written counts the bytes of all batches, this one included.
+// sample records the keys of a batch that lie at multiples of sampleBytes. written is the total size of all batches, including b.
 func (s *busySpaces) sample(b *pebble.Batch, written int64) {
 	next := ((written-int64(b.Len()))/sampleBytes + 1) * sampleBytes
 	for rest := b.Reader(); next <= written; {

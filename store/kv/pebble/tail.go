@@ -65,9 +65,9 @@ func (d Damage) Error() string { return d.File + ": " + d.Err.Error() }
 // Unwrap marks all damage as kv.ErrCorrupt.
 func (d Damage) Unwrap() []error { return []error{kv.ErrCorrupt, d.Err} }
 
-// storeFolder reads the files of a store or of its checkpoint without the library.
+// storeFolder reads the files of a store or of its checkpoint directly, without opening Pebble.
 type storeFolder struct {
-	disk       disk.FS // as the bytes are stored
+	disk       disk.FS // raw bytes, possibly encrypted
 	files      disk.FS // decrypted
 	dir        string
 	reusesLogs bool // a log may end in old records or in zeros
@@ -80,7 +80,7 @@ func (d *DB) folder(dir string) storeFolder {
 // tailCheck is the result of checking the two files that a store appends to: the newest log and the manifest.
 type tailCheck struct {
 	storeFolder
-	names         []string   // in dir
+	names         []string   // the files in dir
 	log, manifest string     // empty when there is none
 	clean         cleanState // zero after a crash
 	checkpoint    bool       // the folder is a backup; see checkpointSign
@@ -94,7 +94,7 @@ func logNumber(name string) (uint32, bool) {
 	return uint32(number), isLog && err == nil // a chunk has the low 32 bits
 }
 
-func newerLog(a, b string) bool { return len(a) > len(b) || len(a) == len(b) && a > b }
+func isNewerLog(a, b string) bool { return len(a) > len(b) || len(a) == len(b) && a > b }
 
 // findTails finds the newest log and the manifest, and reads CleanFile.
 func (f storeFolder) findTails() (*tailCheck, error) {
@@ -105,7 +105,7 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 	}
 	c.names = names
 	for _, name := range names {
-		if _, isLog := logNumber(name); isLog && newerLog(name, c.log) {
+		if _, isLog := logNumber(name); isLog && isNewerLog(name, c.log) {
 			c.log = name
 		}
 	}
@@ -134,7 +134,7 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 	if err := json.Unmarshal(text, &c.clean); err != nil || c.clean.Log == "" || c.clean.Manifest == "" {
 		c.damage, c.clean = append(c.damage, Damage{CleanFile, fmt.Errorf("%w, or the record of its length is", ErrLogDamaged)}), cleanState{}
 	}
-	if newerLog(c.log, c.clean.Log) {
+	if isNewerLog(c.log, c.clean.Log) {
 		c.clean, c.checkpoint = cleanState{}, false // a version that does not know CleanFile has opened the store since
 	}
 	return c, nil
@@ -181,14 +181,14 @@ func (c *tailCheck) checkLog() error {
 	case !read:
 	case s.intact < c.clean.LogBytes:
 		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: it was closed with %d bytes, of which %d can be read", ErrLogDamaged, c.clean.LogBytes, s.intact)})
-	case s.synced:
+	case s.invalidWasSynced:
 		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d was synced and cannot be read", ErrLogDamaged, s.intact)})
 	case c.checkpoint && s.size > s.intact:
 		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d cannot be read, and a backup has only whole records", ErrLogDamaged, s.intact)})
 	case c.reusesLogs:
-		c.discard(c.log, s, s.used)
+		c.recordTail(c.log, s, s.used)
 	default:
-		c.discard(c.log, s, s.size)
+		c.recordTail(c.log, s, s.size)
 	}
 	return err
 }
@@ -235,11 +235,11 @@ func (c *tailCheck) checkManifest() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil // Pebble refuses this, unless the store's creation was interrupted: see removeOrphanedMarkers
 	case !read:
-	case s.intact < c.clean.ManifestBytes || s.later > 0 || s.size > s.intact && c.lacksLog(s.unflushed):
+	case s.intact < c.clean.ManifestBytes || s.laterRecords > 0 || s.size > s.intact && c.isLogMissing(s.minUnflushedLog):
 		// A crash cannot explain this: each record is synced before the next is written and before the logs that it covers are deleted.
 		c.damage = append(c.damage, Damage{c.manifest, fmt.Errorf("the manifest is damaged: the record at offset %d cannot be read", s.intact)})
 	default:
-		c.discard(c.manifest, s, s.size)
+		c.recordTail(c.manifest, s, s.size)
 	}
 	return err
 }
@@ -247,16 +247,16 @@ func (c *tailCheck) checkManifest() error {
 // firstLog is the number of a new store's log.
 const firstLog = 2
 
-// lacksLog reports whether the log with a number has been deleted or reused.
-func (c *tailCheck) lacksLog(number uint64) bool {
+// isLogMissing reports whether the log with a number has been deleted or reused.
+func (c *tailCheck) isLogMissing(number uint64) bool {
 	name := fmt.Sprintf("%06d.log", max(number, firstLog))
-	return newerLog(c.log, name) && !slices.Contains(c.names, name)
+	return isNewerLog(c.log, name) && !slices.Contains(c.names, name)
 }
 
-// discard records the unreadable bytes before end as a Tail. It does not change the file.
-func (c *tailCheck) discard(name string, s recordScan, end int64) {
+// recordTail records the unreadable bytes before end as a Tail. It does not change the file.
+func (c *tailCheck) recordTail(name string, s recordScan, end int64) {
 	if end > s.intact {
-		c.tails = append(c.tails, Tail{File: name, Offset: s.intact, Bytes: end - s.intact, Records: s.later})
+		c.tails = append(c.tails, Tail{File: name, Offset: s.intact, Bytes: end - s.intact, Records: s.laterRecords})
 	}
 }
 
@@ -274,7 +274,7 @@ func (d *DB) markClean() error {
 	if err != nil {
 		return err
 	}
-	err = writeClean(d.disk, d.dir, cleanState{log, logBytes, d.disk.PathBase(described.ManifestFilename), info.Size(), nil})
+	err = writeCleanFile(d.disk, d.dir, cleanState{log, logBytes, d.disk.PathBase(described.ManifestFilename), info.Size(), nil})
 	if disk.IsFull(err) {
 		return nil // the next start treats the stop as a crash
 	}
@@ -304,10 +304,10 @@ func (d *DB) markCheckpoint(dir, log string, logBytes int64) error {
 	if err != nil {
 		return err
 	}
-	return writeClean(d.disk, dir, cleanState{c.log, copied.intact, c.manifest, info.Size(), earlier})
+	return writeCleanFile(d.disk, dir, cleanState{c.log, copied.intact, c.manifest, info.Size(), earlier})
 }
 
-func writeClean(f disk.FS, dir string, state cleanState) error {
+func writeCleanFile(f disk.FS, dir string, state cleanState) error {
 	text, err := json.Marshal(state)
 	if err != nil {
 		return err
@@ -315,7 +315,7 @@ func writeClean(f disk.FS, dir string, state cleanState) error {
 	return disk.WriteAtomic(f, f.PathJoin(dir, CleanFile), append(text, '\n'))
 }
 
-func removeClean(f disk.FS, dir string) error {
+func removeCleanFile(f disk.FS, dir string) error {
 	if err := removeCheckpointSign(f, dir); err != nil {
 		return err
 	}
@@ -359,7 +359,7 @@ func (c *tailCheck) trimLog() (recordScan, error) {
 // DiscardDamagedLog truncates the newest log of the closed store in dir at its first damaged record, so that the store opens with the earlier
 // writes. It returns the discarded tail, whose Bytes is 0 if nothing was discarded.
 func DiscardDamagedLog(dir string, o Options) (_ Tail, err error) {
-	d, err := inspect(dir, o.withDefaults())
+	d, err := openOffline(dir, o.withDefaults())
 	if err != nil {
 		return Tail{}, err
 	}
@@ -380,12 +380,12 @@ func DiscardDamagedLog(dir string, o Options) (_ Tail, err error) {
 		return Tail{}, err
 	}
 	if c.clean.Log == "" {
-		return Tail{c.log, s.intact, s.used - s.intact, s.later}, removeClean(d.disk, d.dir)
+		return Tail{c.log, s.intact, s.used - s.intact, s.laterRecords}, removeCleanFile(d.disk, d.dir)
 	}
 	if c.clean.Log != c.log {
 		s = recordScan{} // the file is missing
 	}
-	tail := Tail{c.clean.Log, s.intact, max(s.used, c.clean.LogBytes) - s.intact, s.later}
+	tail := Tail{c.clean.Log, s.intact, max(s.used, c.clean.LogBytes) - s.intact, s.laterRecords}
 	c.clean.LogBytes = s.intact
-	return tail, writeClean(d.disk, d.dir, c.clean) // CleanFile still protects the manifest
+	return tail, writeCleanFile(d.disk, d.dir, c.clean) // CleanFile still protects the manifest
 }

@@ -13,7 +13,7 @@ const (
 	burstLength     = 200 * time.Microsecond
 	burstPause      = time.Millisecond
 	commitWindow    = 10 * time.Millisecond // throttling stops this long after the last commit
-	minLead         = 3                     // a table's writer sleeps only while it is more than this many times as fast as the log
+	minSpeedRatio   = 3                     // a table's writer sleeps only while it is more than this many times as fast as the log
 	maxFlushBacklog = 6                     // throttling stops above this many flushes since level 0 was last compacted
 )
 
@@ -25,6 +25,7 @@ type writeLoad struct {
 	flushWaiters atomic.Int32
 }
 
+// logged records a write to the write-ahead log.
 func (l *writeLoad) logged(bytes int, now time.Duration) {
 	l.logBytes.Add(int64(bytes))
 	l.lastCommit.Store(int64(now))
@@ -43,8 +44,8 @@ type throttle struct {
 	burstEnd        time.Duration
 }
 
-// sleeps reports whether a writer that has written so many bytes should sleep for burstPause, and then call resume.
-func (t *throttle) sleeps(load *writeLoad, written int64, now time.Duration) bool {
+// shouldSleep reports whether a table's writer should sleep for burstPause and then call resume. written is the table's size so far.
+func (t *throttle) shouldSleep(load *writeLoad, written int64, now time.Duration) bool {
 	if written == 0 {
 		t.logBytesAtStart = load.logBytes.Load()
 		return false
@@ -52,7 +53,7 @@ func (t *throttle) sleeps(load *writeLoad, written int64, now time.Duration) boo
 	if now < t.burstEnd || now-time.Duration(load.lastCommit.Load()) > commitWindow || load.flushBacklog.Load() > maxFlushBacklog {
 		return false
 	}
-	return load.flushWaiters.Load() == 0 && written > minLead*(load.logBytes.Load()-t.logBytesAtStart)
+	return load.flushWaiters.Load() == 0 && written > minSpeedRatio*(load.logBytes.Load()-t.logBytesAtStart)
 }
 
 func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
@@ -60,7 +61,7 @@ func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
 // giveWay sleeps or yields so that commits can run. It is called before each write to a table.
 func (f *file) giveWay() {
 	clock := f.g.clock
-	if !f.throttle.sleeps(&f.g.load, f.written.Load(), clock.Monotonic()) || f.g.purges.Load() > 0 {
+	if !f.throttle.shouldSleep(&f.g.load, f.written.Load(), clock.Monotonic()) || f.g.purges.Load() > 0 {
 		f.pacer.pace(clock, env.Yield)
 		return
 	}

@@ -26,11 +26,11 @@ func TestTableWriterSleepsOnlyWhileItKeepsUp(t *testing.T) {
 		var load writeLoad
 		var table throttle
 		load.logged(100*written, 0)
-		table.sleeps(&load, 0, start)
+		table.shouldSleep(&load, 0, start)
 		table.resume(start)
 		load.logged(c.logged, start)
 		load.flushBacklog.Store(c.backlog)
-		if got := table.sleeps(&load, written, start+c.after); got != c.want {
+		if got := table.shouldSleep(&load, written, start+c.after); got != c.want {
 			t.Errorf("%s: sleeps is %v, want %v", name, got, c.want)
 		}
 	}
@@ -41,12 +41,12 @@ func TestAwaitedFlushDoesNotSleep(t *testing.T) {
 	var load writeLoad
 	var writer throttle
 	_ = load.unthrottled(func() error {
-		if writer.sleeps(&load, 1000, 0) {
+		if writer.shouldSleep(&load, 1000, 0) {
 			t.Error("the writer sleeps while a caller waits")
 		}
 		return nil
 	})
-	if !writer.sleeps(&load, 1000, 0) {
+	if !writer.shouldSleep(&load, 1000, 0) {
 		t.Error("the writer does not sleep afterwards")
 	}
 }

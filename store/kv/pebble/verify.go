@@ -22,7 +22,7 @@ import (
 // Report is the result of Verify.
 type Report struct {
 	Tables int   // number of tables read
-	Bytes  int64 // of those tables
+	Bytes  int64 // total size of the tables read
 	Clean  bool  // the store was closed cleanly, or is a checkpoint
 	Damage []Damage
 	Tails  []Tail // the file ends that opening the store would discard
@@ -43,7 +43,7 @@ func (r *Report) Err() error {
 // progress, unless that is nil, with the bytes of tables that are done. An error means that the check could not be made.
 func Verify(ctx context.Context, dir string, o Options, progress func(done, total int64)) (r Report, err error) {
 	o = o.withDefaults()
-	d, err := inspect(dir, o)
+	d, err := openOffline(dir, o)
 	if err != nil {
 		return r, err
 	}
@@ -84,8 +84,8 @@ func Verify(ctx context.Context, dir string, o Options, progress func(done, tota
 	return r, nil
 }
 
-// inspect gives access to the files of a closed store without starting the library. The caller closes the lock.
-func inspect(dir string, o Options) (*DB, error) {
+// openOffline gives access to the files of a closed store without starting Pebble. The caller closes the lock.
+func openOffline(dir string, o Options) (*DB, error) {
 	version, err := readFormat(o.FS, dir)
 	if err != nil {
 		return nil, mark(err)
@@ -107,7 +107,7 @@ type optionalLock struct{ disk.FS }
 // Lock implements vfs.FS.
 func (f optionalLock) Lock(name string) (io.Closer, error) {
 	if exists, _ := disk.Exists(f.FS, name); exists {
-		if lock, err := f.FS.Lock(name); err == nil || isHeld(err) {
+		if lock, err := f.FS.Lock(name); err == nil || isLockHeld(err) {
 			return lock, err
 		}
 	}
@@ -120,7 +120,7 @@ type tableFile struct {
 	bytes int64
 }
 
-// replay opens the library read-only, which reads the manifest and all logs, and lists the tables.
+// replay opens Pebble read-only, which reads the manifest and all logs, and lists the tables.
 func (d *DB) replay(o Options) ([]tableFile, error) {
 	engine := o.engine(d)
 	engine.Lock, engine.ReadOnly, engine.DisableConsistencyCheck = d.lock, true, true // checkTable names each file that is missing or short
@@ -169,7 +169,7 @@ func (f storeFolder) checkTable(name string) (err error) {
 	if err != nil {
 		return err
 	}
-	readable, err := sstable.NewSimpleReadable(table{file, info.Size()})
+	readable, err := sstable.NewSimpleReadable(tableReader{file, info.Size()})
 	if err != nil {
 		return err
 	}
@@ -202,8 +202,8 @@ func checkValueBlocks(r *sstable.Reader) (err error) {
 	return it.Error()
 }
 
-// scrubPause is the ratio of Scrub's pause after a table to the time that reading it took.
-const scrubPause = 9
+// scrubPauseRatio is the ratio of Scrub's pause after a table to the time that reading it took.
+const scrubPauseRatio = 9
 
 // Scrub reads all tables of an open store once, at a tenth of the possible speed, and reports those that are damaged: see Damaged.
 func (d *DB) Scrub(ctx context.Context) error {
@@ -215,7 +215,7 @@ func (d *DB) Scrub(ctx context.Context) error {
 	for i := 0; err == nil && i < len(tables); i++ {
 		began := d.guard.clock.Monotonic()
 		if err = d.scrubTable(tables[i].name); err == nil {
-			err = env.Sleep(ctx, d.guard.clock, scrubPause*(d.guard.clock.Monotonic()-began))
+			err = env.Sleep(ctx, d.guard.clock, scrubPauseRatio*(d.guard.clock.Monotonic()-began))
 		}
 	}
 	return err
@@ -230,11 +230,11 @@ func (d *DB) scrubTable(name string) error {
 	if !isDamage(err) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	tables, failed := tablesOf(d.db) // a compaction may have replaced it, or Forget may have destroyed its key
+	tables, listErr := tablesOf(d.db) // a compaction may have replaced it, or Forget may have destroyed its key
 	if slices.ContainsFunc(tables, func(t tableFile) bool { return t.name == name }) {
 		d.reportDamage(Damage{name, err})
 	}
-	return failed
+	return listErr
 }
 
 // Backup writes a checkpoint and verifies it. It leaves no directory behind when either fails.
@@ -264,11 +264,11 @@ func (d *DB) Backup(ctx context.Context, dir string) error {
 // damagedFiles are the files of an open store in which damage was found.
 type damagedFiles struct {
 	mu       sync.Mutex
-	missing  map[string]bool // by name; true for a file that was not there
+	missing  map[string]bool // has all damaged files by name; the value is true if the file is missing
 	onDamage func(Damage)
 }
 
-// reportDamage may be called while the library holds its locks.
+// reportDamage records a damaged file and calls onDamage, once per file. It is safe to call while Pebble holds its locks.
 func (d *DB) reportDamage(damage Damage) {
 	d.damaged.mu.Lock()
 	defer d.damaged.mu.Unlock()

@@ -50,9 +50,9 @@ type Cache struct {
 	stores  atomic.Uint64
 	visible atomic.Uint64 // all writes up to this version have ended
 
-	mu      sync.Mutex
-	last    Version
-	running []Version // ascending
+	mu       sync.Mutex
+	last     Version
+	inFlight []Version // versions of unfinished writes, ascending
 }
 
 // New returns a cache of about the given size, its index included.
@@ -91,18 +91,18 @@ func (c *Cache) beginWrite() Version {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last++
-	c.running = append(c.running, c.last)
+	c.inFlight = append(c.inFlight, c.last)
 	return c.last
 }
 
 func (c *Cache) endWrite(v Version) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := slices.Index(c.running, v)
-	c.running = slices.Delete(c.running, i, i+1)
+	i := slices.Index(c.inFlight, v)
+	c.inFlight = slices.Delete(c.inFlight, i, i+1)
 	visible := c.last
-	if len(c.running) > 0 {
-		visible = c.running[0] - 1
+	if len(c.inFlight) > 0 {
+		visible = c.inFlight[0] - 1
 	}
 	c.visible.Store(uint64(visible))
 }
@@ -145,13 +145,13 @@ func (s Store) Get(key []byte, reader Version, load func() ([]byte, bool, error)
 	if !s.caches(key) {
 		return load()
 	}
-	in, k := s.locate(key)
-	if value, hit := in.get(k, reader); hit {
+	sh, k := s.locate(key)
+	if value, hit := sh.get(k, reader); hit {
 		return value, value != nil, nil
 	}
 	value, found, err := load()
 	if err == nil {
-		in.offer(k, value, found, reader)
+		sh.offer(k, value, found, reader)
 	}
 	return value, found, err
 }

@@ -22,7 +22,7 @@ const (
 // position addresses a record. Segment numbers wrap around.
 type position struct{ segment, offset uint32 }
 
-// shard holds the records of some hashes.
+// shard is one hash partition of the cache, with its own lock and budget.
 type shard struct {
 	budget, segmentBytes int
 
@@ -57,7 +57,7 @@ func (s *shard) get(k hashedKey, reader Version) (value []byte, hit bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.find(k)
-	if r == nil || r.since() > reader {
+	if r == nil || r.minVersion() > reader {
 		s.misses++
 		return nil, false
 	}
@@ -68,7 +68,7 @@ func (s *shard) get(k hashedKey, reader Version) (value []byte, hit bool) {
 	return bytes.Clone(r.value()), true
 }
 
-// offer may add what a reader has read from the store.
+// offer caches the result of a store lookup, if the admission policy accepts it and no write after the reader's version may have touched the key.
 func (s *shard) offer(k hashedKey, value []byte, found bool, reader Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,30 +77,30 @@ func (s *shard) offer(k hashedKey, value []byte, found bool, reader Version) {
 		return
 	}
 	s.offers++
-	if s.full() && !sampled(k.hash, s.offers) {
+	if s.full() && !shouldAdmit(k.hash, s.offers) {
 		return
 	}
-	since := max(s.written[k.hash%stripes], s.rangeDeleted)
-	if _, taken := s.index[k.hash]; !taken && since <= reader {
-		s.add(k, value, found, since)
+	minVersion := max(s.written[k.hash%stripes], s.rangeDeleted)
+	if _, taken := s.index[k.hash]; !taken && minVersion <= reader {
+		s.add(k, value, found, minVersion)
 	}
 }
 
-// sampled is true once in admitEvery calls. It is deterministic for the simulator, but has no period that reads could fall in step with.
-func sampled(hash, count uint64) bool { return ((hash^count)*goldenRatio>>32)%admitEvery == 0 }
+// shouldAdmit is true once in admitEvery calls. It is deterministic for the simulator, but has no period that reads could fall in step with.
+func shouldAdmit(hash, count uint64) bool { return ((hash^count)*goldenRatio>>32)%admitEvery == 0 }
 
 // apply records that a key is set or deleted. All writes up to visible have ended.
 func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	alone := max(s.written[k.hash%stripes], s.rangeDeleted) <= visible // no running write has touched the key
+	uncontended := max(s.written[k.hash%stripes], s.rangeDeleted) <= visible // no running write has touched the key
 	s.written[k.hash%stripes] = max(s.written[k.hash%stripes], write)
 	switch r := s.find(k); {
 	case r == nil:
-		if alone && s.admitsInsert(k, op) {
+		if uncontended && s.admitsInsert(k, op) {
 			s.add(k, op.Value, true, write)
 		}
-	case op.Kind == kv.OpDelete || r.absent() || r.since() > visible: // only the store knows the order of two running writes
+	case op.Kind == kv.OpDelete || r.absent() || r.minVersion() > visible: // only the store knows the order of two running writes
 		s.remove(r)
 	case recordSize(k.key, op.Value) <= r.size():
 		r.set(r.size(), k, op.Value, write)
@@ -123,7 +123,7 @@ func (s *shard) admitsInsert(k hashedKey, op kv.Operation) bool {
 func (s *shard) full() bool { return s.bytes()+2*s.segmentBytes > s.budget }
 
 // add appends a record whose hash is not in the index, unless it is too large.
-func (s *shard) add(k hashedKey, value []byte, found bool, since Version) {
+func (s *shard) add(k hashedKey, value []byte, found bool, minVersion Version) {
 	size := recordSize(k.key, value)
 	if size > s.segmentBytes/minSegmentRecords {
 		return
@@ -135,14 +135,14 @@ func (s *shard) add(k hashedKey, value []byte, found bool, since Version) {
 	offset := len(s.segments[last])
 	s.segments[last] = s.segments[last][:offset+size]
 	r := record(s.segments[last][offset:])
-	r.set(size, k, value, since)
+	r.set(size, k, value, minVersion)
 	if !found {
 		r[absentAt] = 1
 	}
 	s.index[k.hash] = position{s.first + uint32(last), uint32(offset)}
 }
 
-// addSegment makes room for a segment and its index entries, which take less than another one.
+// addSegment appends an empty segment. It first evicts the oldest ones until two segments fit: the second allows for the new index entries.
 func (s *shard) addSegment() {
 	var segment []byte
 	for len(s.segments) > 0 && s.full() {

@@ -20,8 +20,8 @@ func (s Store) BeginWrite(batch iter.Seq[kv.Operation]) (write Version) {
 			write = s.cache.beginWrite()
 		}
 		if op.Kind != kv.OpDeleteRange {
-			in, k := s.locate(op.Key)
-			in.apply(k, op, write, s.Version())
+			sh, k := s.locate(op.Key)
+			sh.apply(k, op, write, s.Version())
 			continue
 		}
 		if upper == nil || bytes.Compare(op.Key, lower) < 0 {
@@ -37,7 +37,7 @@ func (s Store) BeginWrite(batch iter.Seq[kv.Operation]) (write Version) {
 	return write
 }
 
-// EndWrite takes the result of BeginWrite.
+// EndWrite marks the write whose version BeginWrite returned as finished.
 func (s Store) EndWrite(write Version) {
 	if write != 0 {
 		s.cache.endWrite(write)

@@ -33,7 +33,7 @@ func SearchIn(files disk.FS, folder string, canaries ...string) (matches []Match
 	const attempts = 100
 	for range attempts {
 		s := search{files: files, canaries: canaries}
-		if err = s.path(folder); !errors.Is(err, fs.ErrNotExist) {
+		if err = s.scanPath(folder); !errors.Is(err, fs.ErrNotExist) {
 			return s.matches, err
 		}
 	}
@@ -46,7 +46,7 @@ type search struct {
 	matches  []Match
 }
 
-func (s *search) look(file string, data []byte) {
+func (s *search) scanBytes(file string, data []byte) {
 	for _, canary := range s.canaries {
 		if m := (Match{file, canary}); bytes.Contains(data, []byte(canary)) && !slices.Contains(s.matches, m) {
 			s.matches = append(s.matches, m)
@@ -54,7 +54,7 @@ func (s *search) look(file string, data []byte) {
 	}
 }
 
-func (s *search) path(path string) error {
+func (s *search) scanPath(path string) error {
 	if s.files.PathBase(path) == "LOCK" { // closing it would release the lock of a store in this process
 		return nil
 	}
@@ -63,13 +63,13 @@ func (s *search) path(path string) error {
 		return err
 	}
 	if !info.IsDir() {
-		return s.file(path)
+		return s.scanFile(path)
 	}
 	names, err := s.files.List(path)
 	for _, name := range names {
 		child := s.files.PathJoin(path, name)
-		s.look(child, []byte(name))
-		err = errors.Join(err, s.path(child))
+		s.scanBytes(child, []byte(name))
+		err = errors.Join(err, s.scanPath(child))
 	}
 	return err
 }
@@ -80,7 +80,7 @@ const blockBytes, manifestHeader, logHeader = 32 << 10, 7, 19
 // tableMagic ends a table that is completely written.
 const tableMagic = "\xf0\x9f\xaa\xb3\xf0\x9f\xaa\xb3"
 
-func (s *search) file(path string) error {
+func (s *search) scanFile(path string) error {
 	f, err := s.files.Open(path)
 	if err != nil {
 		return err
@@ -89,16 +89,16 @@ func (s *search) file(path string) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	s.look(path, data)
+	s.scanBytes(path, data)
 	switch name := s.files.PathBase(path); {
 	case strings.HasSuffix(name, ".log"):
-		s.look(path, withoutHeaders(data, logHeader))
+		s.scanBytes(path, withoutHeaders(data, logHeader))
 	case strings.HasPrefix(name, "MANIFEST-"):
-		s.look(path, withoutHeaders(data, manifestHeader))
+		s.scanBytes(path, withoutHeaders(data, manifestHeader))
 	case strings.HasSuffix(name, ".blob"):
 		return fmt.Errorf("%s is a blob file, which the search cannot decode", path)
 	case bytes.HasSuffix(data, []byte(tableMagic)):
-		return s.table(path, data)
+		return s.scanTable(path, data)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func withoutHeaders(data []byte, header int) (joined []byte) {
 	return joined
 }
 
-func (s *search) table(path string, data []byte) (err error) {
+func (s *search) scanTable(path string, data []byte) (err error) {
 	readable, err := sstable.NewSimpleReadable(vfs.NewMemFile(data))
 	if err != nil {
 		return err
@@ -130,8 +130,8 @@ func (s *search) table(path string, data []byte) (err error) {
 		if err != nil {
 			return err
 		}
-		s.look(path, pair.K.UserKey)
-		s.look(path, value)
+		s.scanBytes(path, pair.K.UserKey)
+		s.scanBytes(path, value)
 	}
 	return it.Error()
 }

@@ -1,6 +1,6 @@
 package encrypted
 
-// Derive returns a key of 32 bytes for another purpose than files, from the key that Names lists under this name.
+// Derive returns a 32-byte key for a purpose other than file encryption. It derives it from the key that Names lists under this name.
 func (k *Keys) Derive(name string, salt []byte, purpose string) (secret []byte, found bool) {
 	key, found := k.find(name)
 	if !found {

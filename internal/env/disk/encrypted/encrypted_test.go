@@ -215,7 +215,7 @@ func TestRotation(t *testing.T) {
 	if err := f.Rewrite(context.Background(), stale[0].Name); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.DropOld(); err != nil {
+	if err := f.DropUnusedKeys(); err != nil {
 		t.Fatal(err)
 	}
 	if now := bytes.Count(read(t, below, dir+"/"+encrypted.RingFile), []byte("sealed")); keys != 2 || now != 1 {

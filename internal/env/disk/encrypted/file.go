@@ -85,7 +85,7 @@ type writer struct {
 	size        int64
 	hasHeader   bool // a header was written
 	sealed      bool // the header is final
-	failed      error
+	writeErr    error
 }
 
 func newWriter(fs *FS, f vfs.File, name string) *writer {
@@ -97,15 +97,15 @@ func newWriter(fs *FS, f vfs.File, name string) *writer {
 
 // Write implements vfs.File, which allows it to change p.
 func (w *writer) Write(p []byte) (int, error) {
-	if w.failed != nil {
-		return 0, fmt.Errorf("after a failed write: %w", w.failed)
+	if w.writeErr != nil {
+		return 0, fmt.Errorf("after a failed write: %w", w.writeErr)
 	}
 	if len(p) == 0 {
 		return 0, nil
 	}
 	if w.size == 0 {
-		if w.failed = w.writeHeader(); w.failed != nil {
-			return 0, w.failed
+		if w.writeErr = w.writeHeader(); w.writeErr != nil {
+			return 0, w.writeErr
 		}
 	}
 	w.stream.XORKeyStream(p, p)
@@ -113,7 +113,7 @@ func (w *writer) Write(p []byte) (int, error) {
 	if w.size += int64(n); err == nil && n < len(p) {
 		err = io.ErrShortWrite
 	}
-	w.failed = err
+	w.writeErr = err
 	return n, err
 }
 

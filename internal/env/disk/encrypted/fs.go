@@ -85,7 +85,7 @@ func (f *FS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vf
 	return f.Create(newname, c)
 }
 
-// OpenReadWrite implements vfs.FS, for files that are not there yet.
+// OpenReadWrite implements vfs.FS. It supports only files that do not exist yet.
 func (f *FS) OpenReadWrite(name string, c vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
 	if exists, err := disk.Exists(f.FS, name); err != nil || !exists {
 		return f.Create(name, c)

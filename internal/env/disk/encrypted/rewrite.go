@@ -16,16 +16,16 @@ import (
 // rewriteSuffix marks the temporary file of a Rewrite.
 const rewriteSuffix = ".rewritten"
 
-// Stale is a file whose encryption does not match the current keys.
-type Stale struct {
+// StaleFile is a file whose encryption does not match the current keys.
+type StaleFile struct {
 	Name string // with its folder
 	Size int64
 }
 
 // Stale lists the files of the folder that include accepts and that must be rewritten. It removes the temporary files of an
 // interrupted Rewrite.
-func (f *FS) Stale(include func(name string) bool) ([]Stale, error) {
-	var out []Stale
+func (f *FS) Stale(include func(name string) bool) ([]StaleFile, error) {
+	var out []StaleFile
 	err := eachFile(f.FS, f.ring.dir, func(name string, number uint32, size int64) error {
 		if strings.HasSuffix(name, rewriteSuffix) {
 			return f.Remove(name)
@@ -33,7 +33,7 @@ func (f *FS) Stale(include func(name string) bool) ([]Stale, error) {
 		// A file that is being written may have no header yet and so appear to be plain text, but it will get a current
 		// key.
 		if size > 0 && include(f.PathBase(name)) && !f.ring.isCurrent(number) && !f.hasWriter(name) {
-			out = append(out, Stale{name, size})
+			out = append(out, StaleFile{name, size})
 		}
 		return nil
 	})
@@ -149,8 +149,8 @@ func (f *FS) reopen(r *reader, name string) error {
 	return r.swap(underlying, c)
 }
 
-// Plain reports whether all files in dir are plain text. dir is the ring's folder or a copy of it.
-func (f *FS) Plain(dir string) (bool, error) {
+// IsAllPlaintext reports whether all files in dir are plain text. dir is the ring's folder or a copy of it.
+func (f *FS) IsAllPlaintext(dir string) (bool, error) {
 	plain := true
 	err := eachFile(f.FS, dir, func(_ string, number uint32, _ int64) error {
 		plain = plain && number == 0
@@ -159,8 +159,8 @@ func (f *FS) Plain(dir string) (bool, error) {
 	return plain, err
 }
 
-// DropOld deletes the data keys that no file of the folder needs: rotated keys, and those of removed groups.
-func (f *FS) DropOld() error {
+// DropUnusedKeys deletes the data keys that no file of the folder needs: rotated keys, and those of removed groups.
+func (f *FS) DropUnusedKeys() error {
 	needed, err := f.keysInUse()
 	if err != nil || !f.ring.retire(needed) {
 		return err

@@ -18,10 +18,11 @@ const RingFile = "SELVEDGE-KEYS"
 // ringVersion is the version of that file.
 const ringVersion = 1
 
-// maxRing bounds the file: some 150 bytes for each data key.
-const maxRing = 64 << 20
+// maxRingFileBytes bounds the file: some 150 bytes for each data key.
+const maxRingFileBytes = 64 << 20
 
-// Ring holds the data keys of a folder.
+// Ring is the key ring of a folder. It holds the data keys, which seal (encrypt and authenticate) the keys of single files, and
+// are themselves sealed by the location's key.
 type Ring struct {
 	disk     disk.FS
 	dir      string
@@ -30,10 +31,10 @@ type Ring struct {
 	sealing sync.RWMutex
 	mu      struct {
 		sync.Mutex
-		next      uint32
-		keys      map[uint32]dataKey
-		held      int             // number of copies of the folder in progress
-		forgotten map[uint32]bool // data keys that wait to be dropped
+		next             uint32
+		keys             map[uint32]dataKey
+		copiesInProgress int             // see Hold
+		forgotten        map[uint32]bool // data keys that wait to be dropped
 	}
 }
 
@@ -106,7 +107,7 @@ func LoadRing(f disk.FS, dir string, location *Keys) (r *Ring, upToDate bool, er
 func readRing(f disk.FS, dir string) (ringRecord, error) {
 	var record ringRecord
 	name := f.PathJoin(dir, RingFile)
-	text, err := disk.ReadFile(f, name, maxRing)
+	text, err := disk.ReadFile(f, name, maxRingFileBytes)
 	if err != nil {
 		return record, err
 	}
@@ -216,7 +217,7 @@ func (r *Ring) Groups() []string {
 
 // dropForgotten drops the data keys that Forget has marked, unless the folder is being copied.
 func (r *Ring) dropForgotten() error {
-	if r.mu.held > 0 {
+	if r.mu.copiesInProgress > 0 {
 		return nil
 	}
 	before := maps.Clone(r.mu.keys)
@@ -236,11 +237,11 @@ func (r *Ring) dropForgotten() error {
 func (r *Ring) Hold() (release func() error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.held++
+	r.mu.copiesInProgress++
 	return func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.mu.held--
+		r.mu.copiesInProgress--
 		return r.dropForgotten()
 	}
 }
@@ -267,7 +268,7 @@ func (r *Ring) waitForHeaders() {
 func (r *Ring) drop(needed map[uint32]bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mu.held > 0 {
+	if r.mu.copiesInProgress > 0 {
 		return nil
 	}
 	before := maps.Clone(r.mu.keys)
@@ -288,18 +289,18 @@ func (r *Ring) drop(needed map[uint32]bool) error {
 type header [headerBytes]byte
 
 const (
-	magic       = "selvedge-crypt-1" // no plain file of the store has this prefix; see isHeader
-	numberAt    = 16
-	saltAt      = numberAt + 4
-	sealedAt    = saltAt + 28
-	headerBytes = sealedAt + keyBytes + 16
+	magic           = "selvedge-crypt-1" // no plain file of the store has this prefix; see isHeader
+	keyNumberOffset = 16
+	saltOffset      = keyNumberOffset + 4
+	sealedKeyOffset = saltOffset + 28
+	headerBytes     = sealedKeyOffset + keyBytes + 16
 )
 
 // isHeader reports whether b begins an encrypted file. Plain files cannot match: the seventh byte of a store's log is a chunk
 // type below 32, and the first four bytes of a table are 0 or a much smaller length.
-func isHeader(b []byte) bool { return len(b) >= headerBytes && string(b[:numberAt]) == magic }
+func isHeader(b []byte) bool { return len(b) >= headerBytes && string(b[:keyNumberOffset]) == magic }
 
-func (h *header) number() uint32 { return binary.BigEndian.Uint32(h[numberAt:]) }
+func (h *header) number() uint32 { return binary.BigEndian.Uint32(h[keyNumberOffset:]) }
 
 // sealFile makes the header of a file with a key. It is called with sealing held.
 func (r *Ring) sealFile(key []byte, group string) (h header, err error) {
@@ -308,9 +309,9 @@ func (r *Ring) sealFile(key []byte, group string) (h header, err error) {
 		return h, err
 	}
 	copy(h[:], magic)
-	binary.BigEndian.PutUint32(h[numberAt:], number)
-	copy(h[saltAt:], random(sealedAt-saltAt))
-	fileKeyAEAD(secret, h[saltAt:sealedAt]).Seal(h[:sealedAt], make([]byte, 12), key, h[:saltAt])
+	binary.BigEndian.PutUint32(h[keyNumberOffset:], number)
+	copy(h[saltOffset:], random(sealedKeyOffset-saltOffset))
+	fileKeyAEAD(secret, h[saltOffset:sealedKeyOffset]).Seal(h[:sealedKeyOffset], make([]byte, 12), key, h[:saltOffset])
 	return h, nil
 }
 
@@ -320,7 +321,7 @@ func (r *Ring) openFile(h *header) ([]byte, error) {
 	if !known {
 		return nil, fmt.Errorf("%w: it is encrypted with data key %d, which %s does not have", ErrKey, h.number(), RingFile)
 	}
-	key, err := fileKeyAEAD(secret, h[saltAt:sealedAt]).Open(nil, make([]byte, 12), h[sealedAt:], h[:saltAt])
+	key, err := fileKeyAEAD(secret, h[saltOffset:sealedKeyOffset]).Open(nil, make([]byte, 12), h[sealedKeyOffset:], h[:saltOffset])
 	if err != nil {
 		return nil, fmt.Errorf("its header is damaged: %w", err)
 	}
