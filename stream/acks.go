@@ -76,9 +76,10 @@ func (a Acks) Len() (n int) {
 // acknowledged only if commit succeeds.
 func (a Acks) Commit(ctx context.Context, commit func([]fabric.PositionWrite) error) (err error) {
 	var finish []func(committed bool)
+	committed := false // stays false if commit panics
 	defer func() {
 		for _, f := range finish {
-			f(err == nil)
+			f(committed)
 		}
 	}()
 	var positions []fabric.PositionWrite
@@ -93,6 +94,7 @@ func (a Acks) Commit(ctx context.Context, commit func([]fabric.PositionWrite) er
 	if err = commit(positions); fabric.CodeOf(err) == fabric.PartitionMoved {
 		err = Translate(delivery.ErrNotHeld)
 	}
+	committed = err == nil
 	return err
 }
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // TestMergedAcksOfOneSubscription is an interactive transaction in which two batches acknowledge messages of the same subscription.
@@ -29,5 +31,21 @@ func TestMergedAcksOfOneSubscription(t *testing.T) {
 		if again, err := startCoordinator(t).Pull(t.Context(), s.sub, pullTwo); err != nil || len(again.Messages) > 0 {
 			t.Errorf("acknowledged messages are delivered again: %+v, %v", again, err)
 		}
+	})
+}
+
+func TestAPanickingCommitAcknowledgesNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := unclaimed(t, "shared")
+		publishOne(t, s.sub.Log.Fabric, "a")
+		got, err := s.coordinator.Pull(t.Context(), s.sub, pullTwo)
+		check(t, err)
+		acks := acksOf(t, got.Messages[0])
+		func() {
+			defer func() { _ = recover() }()
+			_ = acks.Commit(t.Context(), func([]fabric.PositionWrite) error { panic("commit") })
+		}()
+		check(t, commitAcks(t.Context(), s.sub.Log.Fabric, acks)) // the lease still holds the message
 	})
 }
