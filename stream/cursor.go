@@ -140,10 +140,47 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 	}
 	c.dropParked = bytes > 0
 	c.Done, c.Position, c.firstUnacked = nil, subscription.Position{Upto: after}, after.Number
-	if after.Index == math.MaxUint32 && from == FromLatest {
-		c.Done = c.Fabric.Seen()
+	if from == FromLatest {
+		c.Done = v.Vector()
+	} else if !coll.Local { // a snapshot does not renumber a local stream
+		c.Done, err = doneBefore(v, coll, &c.Position)
 	}
-	return nil
+	return err
+}
+
+// seekScanBytes limits the messages that doneBefore reads.
+const seekScanBytes = 4 << 20
+
+// doneBefore returns a vector that covers the batches before a position, and none with a message after it. It reads ahead to the next
+// batch of each origin. Only if that exceeds seekScanBytes does it scan the stamps of the whole stream.
+func doneBefore(v *fabric.View, coll *fabric.Collection, p *subscription.Position) (clock.Vector, error) {
+	needed, err := firstNeeded(v, coll, p)
+	if err != nil {
+		return nil, err
+	}
+	if first, _, err := v.Bounds(coll); err != nil || needed <= first {
+		return nil, err
+	}
+	done, originsLeft, size := v.Vector(), len(v.Vector()), 0
+	err = v.Batches(coll, needed, func(b fabric.Batch) bool {
+		if done.Covers(b.Stamp) { // once per origin, because its batches arrive in the order of their stamps
+			done = done.With(b.Stamp.Origin, b.Stamp.Time-1)
+			originsLeft--
+		}
+		size += len(b.Data)
+		return originsLeft > 0 && size < seekScanBytes
+	})
+	if err != nil || originsLeft == 0 || size < seekScanBytes {
+		return done, err
+	}
+	done = nil
+	err = v.EachStamp(coll, func(s clock.Stamp, number uint64) bool {
+		if number < needed {
+			done.Raise(s.Origin, s.Time)
+		}
+		return true
+	})
+	return done, err
 }
 
 // Start returns what package delivery needs to run the loaded subscription. A window of 0 is DefaultWindow.

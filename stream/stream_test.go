@@ -30,16 +30,21 @@ func logWith(t *testing.T, batches ...string) Log {
 	check(t, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "fra"}))
 	check(t, Ensure(t.Context(), f, "s", false))
 	for _, letters := range batches {
-		batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(letters))
-		for i := range letters {
-			batch = codec.AppendMessage(batch, &codec.Message{Payload: []byte{letters[i]}})
-		}
-		_, err := f.Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
-		check(t, err)
+		publish(t, f, letters)
 	}
 	l, err := OpenLog(f, "s")
 	check(t, err)
 	return l
+}
+
+// publish commits one batch to the stream s, with one message for each letter.
+func publish(t *testing.T, f *fabric.Fabric, letters string) {
+	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(letters))
+	for i := range letters {
+		batch = codec.AppendMessage(batch, &codec.Message{Payload: []byte{letters[i]}})
+	}
+	_, err := f.Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
+	check(t, err)
 }
 
 // readFrom returns the payloads after a place, and the name that NewReader gives that place.
@@ -103,4 +108,28 @@ func TestLeasesOfALocalSubscription(t *testing.T) {
 			t.Errorf("the dead letters are %q, want b", payloads)
 		}
 	})
+}
+
+// TestSeekSurvivesRenumbering also publishes x between the opening of the view and the seek.
+func TestSeekSurvivesRenumbering(t *testing.T) {
+	t.Parallel()
+	for from, want := range map[string]uint64{FromEarliest: 1, "2000-01-01T00:00:00Z": 1, "latest-4": 2, "latest-3": 3, "latest-2": 3, "latest-1": 4,
+		"2100-01-01T00:00:00Z": 5, FromLatest: 5} {
+		l := logWith(t, "a", "b", "cd", "e")
+		v, coll, err := l.Open()
+		check(t, err)
+		publish(t, l.Fabric, "x")
+		c := l.Cursor("mail")
+		check(t, c.Seek(v, coll, from))
+		closeView(v)
+		_, err = c.Transaction()
+		check(t, err)
+		v, coll, err = l.Open()
+		check(t, err)
+		check(t, c.renumber(v, coll))
+		closeView(v)
+		if c.firstUnacked != want {
+			t.Errorf("from %s it resumes at batch %d, want %d", from, c.firstUnacked, want)
+		}
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -203,4 +204,36 @@ func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r pa
 		p.t.Fatal(err)
 	}
 	return r
+}
+
+// TestSeekCoversTheEarlierBatchesOfEachOrigin ends the stream with more bytes than a seek reads ahead, or with few.
+func TestSeekCoversTheEarlierBatchesOfEachOrigin(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{1, 512 << 10} {
+		p := newPair(t)
+		for _, i := range []int{1, 0, 1, 0} {
+			p.publish(i, 1)
+			p.replicate(i)
+		}
+		batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Payload: make([]byte, size)})
+		for range 9 {
+			_, err := p.at[0].Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
+			p.must(err)
+		}
+		p.publish(1, 1)
+		p.replicate(1)
+		c := stream.NewLog(p.at[0], "s", "").Cursor("mail")
+		v, coll, err := c.Open()
+		p.must(err)
+		all := messages(v, coll)
+		for start := range all {
+			p.must(c.Seek(v, coll, fmt.Sprint("latest-", len(all)-start)))
+			for i, m := range all {
+				if covered := c.Done.Covers(m.stamp); covered != (i < start) {
+					t.Fatalf("size %d, start %d: message %d is covered: %t", size, start, i, covered)
+				}
+			}
+		}
+		p.must(v.Close())
+	}
 }
