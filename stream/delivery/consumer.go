@@ -175,7 +175,9 @@ func (c *Consumer) Lease(d time.Duration) {
 		return
 	}
 	for _, queued := range c.queue { // the caller has not taken these, so they go to others at once
-		s.machine.Release(queued.ID)
+		if c.holds(queued.ID) { // after a timeout, another consumer may hold it
+			s.machine.Release(queued.ID)
+		}
 	}
 	c.queue = nil
 	s.machine.Allow(c.number, 0)

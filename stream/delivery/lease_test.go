@@ -105,3 +105,19 @@ func TestExtendedLeases(t *testing.T) {
 		}
 	})
 }
+
+func TestLeaseDoesNotReleaseAnotherConsumersMessage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, newLog("a"), subscription.Config{Mode: subscription.Shared, Timeout: time.Minute})
+		defer w.subscriptions.Close()
+		slow := w.join(1)
+		synctest.Wait()
+		other := w.join(1)
+		id := w.want(other, "a/1")[0] // it has timed out in the queue of slow
+		slow.Lease(time.Minute)
+		if err := other.Done(id); err != nil {
+			t.Error(err)
+		}
+	})
+}
