@@ -136,7 +136,9 @@ func (w *Watch) Observe(v *fabric.View, coll *fabric.Collection, core *fabric.Co
 			w.newest = nil
 			err = v.EachStamp(coll, func(s clock.Stamp, _ uint64) bool { w.newest = w.newest.With(s.Origin, s.Time); return true })
 		}
-		w.core, w.next = core, next
+		if err == nil { // otherwise the next call repeats the scan
+			w.core, w.next = core, next
+		}
 		return err
 	}
 	return v.Batches(coll, w.next, func(b fabric.Batch) bool {
