@@ -225,6 +225,10 @@ func decode(d *fabric.Document) Message {
 	}
 	if payload, ok := doc.Get("payload"); ok {
 		m.Payload, _ = base64.StdEncoding.DecodeString(payload.Str())
+		if v, ok := doc.Get("value"); ok { // the parsed payload if that is JSON, or else its text
+			parsed, err := value.Parse(m.Payload, value.DefaultLimits)
+			m.JSON = err == nil && value.Identical(parsed, v)
+		}
 		return m
 	}
 	v, _ := doc.Get("value")

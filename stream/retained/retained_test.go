@@ -22,6 +22,9 @@ var samples = []Message{
 	{Key: "k", Payload: []byte(`{"a":2,"b":1}`), JSON: true, Tag: delivery.Tag{MQTT: true, QoS: 1}},
 	{Key: "k", Payload: []byte(`{"a":1,"c":{"d":2}}`), JSON: true},
 	{Key: "k", Payload: []byte(`text`), Properties: value.Object(value.Member{Name: "p", Value: value.String("q")})},
+	{Key: "k", Payload: []byte(`{"b": 1.0, "a": 1}`), JSON: true},
+	{Key: "k", Payload: []byte(` "text"`), JSON: true},
+	{Key: "k", Payload: []byte(`"text"`)},
 }
 
 func expectMessage(t *testing.T, doc value.Value, want Message) {
