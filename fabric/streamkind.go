@@ -336,7 +336,9 @@ func (k *retentionRound) run() (more bool, err error) {
 		}
 		if !b.Stamp.Less(k.truncated) {
 			k.countSkipped(b.Number, countMessages(b.Data))
-			k.err = k.stripFromLog(b)
+			if err := k.stripFromLog(b); err != nil { // it may also set k.err and return nil
+				k.err = err
+			}
 			k.countSkippedGlobal(b)
 		}
 		k.work.Deletes = append(k.work.Deletes, k.log.Deletes(b)...)

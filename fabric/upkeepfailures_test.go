@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
@@ -37,4 +38,42 @@ func TestFailedOrphanRemovalIsReported(t *testing.T) {
 			t.Errorf("%d reports, want 1", n)
 		}
 	})
+}
+
+// unreadableOnce is a store in which the first read of a key fails, once the key is set.
+type unreadableOnce struct {
+	kv.DB
+	key []byte
+}
+
+func (db *unreadableOnce) Get(key []byte) ([]byte, bool, error) {
+	if bytes.Equal(key, db.key) {
+		db.key = nil
+		return nil, false, kv.ErrCorrupt
+	}
+	return db.DB.Get(key)
+}
+
+func TestRetentionReportsAnUnreadableDeclaration(t *testing.T) {
+	t.Parallel()
+	a, _, _ := apart(t, false)
+	db := &unreadableOnce{DB: a.db}
+	a.wrap = func(kv.DB) kv.DB { return db }
+	a.open()
+	a.renew()
+	v := a.core.NewView(a.wall)
+	declarations, _ := v.Collection(schema.Replicated)
+	s, _ := v.Collection("s")
+	_ = v.Close()
+	db.key = layout.NewKeys(3).Document(nil, declarations.Number, schema.Key("s", s.Identity().Generation))
+	var err error
+	for more := true; more && err == nil; {
+		a.core.Begin()
+		if more, err = a.core.Upkeep(a.wall); err == nil {
+			a.seal()
+		}
+	}
+	if !errors.Is(err, kv.ErrCorrupt) {
+		t.Errorf("upkeep returns %v", err)
+	}
 }
