@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -142,13 +141,8 @@ func findDuplicates(fields []string, stored func(key string) (value.Value, bool,
 
 // storedDocument reads the stored content of a document, expired or not.
 func storedDocument(c *Core, coll *Collection, key string) (doc value.Value, exists bool, err error) {
-	dkey := c.keys.Document(nil, coll.Number, key)
-	record, _, err := c.db.Get(dkey)
-	if err != nil || record == nil || codec.RecordHidden(record) {
-		return doc, false, err
-	}
-	if doc, err = value.Parse(codec.RecordText(record), storedLimits); err != nil {
-		return doc, false, corrupt(dkey, err)
-	}
-	return doc, true, nil
+	return c.readStored(coll, key, func(dkey []byte) ([]byte, error) {
+		record, _, err := c.db.Get(dkey)
+		return record, err
+	})
 }

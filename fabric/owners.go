@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -143,17 +144,7 @@ type ownershipRequest struct {
 }
 
 func (a ownershipRequest) compare(b ownershipRequest) int {
-	if a.createdAt != b.createdAt {
-		return cmpUint(a.createdAt, b.createdAt)
-	}
-	return strings.Compare(a.key, b.key)
-}
-
-func cmpUint(a, b uint64) int {
-	if a < b {
-		return -1
-	}
-	return 1
+	return cmp.Or(cmp.Compare(a.createdAt, b.createdAt), strings.Compare(a.key, b.key))
 }
 
 // load reads _owners from the store. It does nothing if the collection does not exist yet or is already loaded.

@@ -67,17 +67,12 @@ func SplitInputPositions(state []byte) (positions []InputPosition, rest []byte, 
 // inputCheckpoint decodes the positions in a field of doc and returns that of one stream. It ignores damaged data, which the pipeline
 // reports and which must not stop retention.
 func inputCheckpoint(doc value.Value, member string, stream *schema.Collection) (Checkpoint, bool) {
-	data, _ := base64.StdEncoding.DecodeString(stringIn(doc, member))
+	data, _ := base64.StdEncoding.DecodeString(stringField(doc, member))
 	positions, _, _ := SplitInputPositions(data)
 	if i := slices.IndexFunc(positions, func(p InputPosition) bool { return p.StreamID == stream.ID() }); i >= 0 {
 		return positions[i].Checkpoint, true
 	}
 	return Checkpoint{}, false
-}
-
-func stringIn(doc value.Value, member string) string {
-	v, _ := doc.Get(member)
-	return v.Str()
 }
 
 // loadPipelines adds the pipelines that read the stream without a subscription to k.subscriptions, so that they hold back retention.
@@ -87,16 +82,16 @@ func (k *retentionRound) loadPipelines() error {
 		if !reads {
 			return nil
 		}
-		s := globalSubscription{id: strings.Clone(stringIn(definition, "id")), start: start, partitions: 1, checkpoints: map[string]Checkpoint{}}
+		s := globalSubscription{id: strings.Clone(stringField(definition, "id")), start: start, partitions: 1, checkpoints: map[string]Checkpoint{}}
 		if s.skipped, err = readSkippedCount(k.core.db, skippedKey(k.core, k.coll, s.id)); err != nil {
 			return err
 		}
 		collection, prefix := pipelineStatesCollection, s.id
 		err = k.eachDocumentIn(PartitionsCollection, "d:", func(_ string, declaration value.Value) error {
-			if spec, _ := declaration.Get("spec"); stringIn(spec, "pipeline") == name && stringIn(declaration, "name") == PipelineSubscriptionPrefix+name {
+			if spec, _ := declaration.Get("spec"); stringField(spec, "pipeline") == name && stringField(declaration, "name") == PipelineSubscriptionPrefix+name {
 				n, _ := declaration.Get("slices")
 				partitions, _ := n.Int64()
-				collection, prefix, s.partitions = PartitionsCollection, PartitionKey(stringIn(declaration, "id"), ""), int(partitions)
+				collection, prefix, s.partitions = PartitionsCollection, PartitionKey(stringField(declaration, "id"), ""), int(partitions)
 			}
 			return nil
 		})
@@ -116,7 +111,7 @@ func (k *retentionRound) loadPipelines() error {
 // runsHere reports whether the list of locations of a pipeline allows this one.
 func (k *retentionRound) runsHere(definition value.Value) bool {
 	self, _ := k.core.Members().ByOrigin(k.core.Self())
-	locations := stringIn(definition, "locations")
+	locations := stringField(definition, "locations")
 	return locations == "" || slices.Contains(strings.Split(locations, ","), self.Name)
 }
 
