@@ -5,11 +5,11 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -41,25 +41,66 @@ const referenceMark = "\uFDD0"
 // and encoded in base64 again. The whole word is replaced, because the base64 form of a secret depends on the bytes before it.
 const base64Encoding = "b"
 
-// encodings are the ways in which a secret is written: as it is, in a JSON string, and in a URL.
+// encodings are the ways in which a secret is written: as it is, in a JSON string, and in the parts of a URL.
+// Stored references contain the index as one digit. If several encodings give the same text, the first one is used.
 var encodings = []func(string) string{
 	func(text string) string { return text },
 	func(text string) string {
 		quoted := value.AppendJSON(nil, value.String(text))
 		return string(quoted[1 : len(quoted)-1])
 	},
-	func(text string) string { return componentEscapes.Replace(url.QueryEscape(text)) },
+	percentEncoder(componentSet, "%20"),       // encodeURIComponent
+	percentEncoder(componentSet+"!'()~", "+"), // URLSearchParams
+	percentEncoder(userinfoSet, "%20"),        // URL.username and URL.password
+	percentEncoder(pathSet, "%20"),            // URL.pathname
+	percentEncoder(querySet+"'", "%20"),       // URL.search with a special scheme, such as https
+	percentEncoder(querySet, "%20"),           // URL.search with other schemes
+	percentEncoder("\"%<>[\\]^`{|}", "%20"),   // encodeURI
+	percentEncoder("\"<>`", "%20"),            // URL.hash
 }
 
-// componentEscapes turns the result of url.QueryEscape into that of JavaScript's encodeURIComponent.
-var componentEscapes = strings.NewReplacer("+", "%20", "%21", "!", "%27", "'", "%28", "(", "%29", ")", "%2A", "*")
+// A location below allEncodingsLevel resolves only the first legacyEncodings encodings, and fails a request that refers to another.
+const (
+	allEncodingsLevel = feature.LargeClasses
+	legacyEncodings   = 3
+)
+
+// The percent-encode sets of the URL Standard, without the bytes that percentEncoder always escapes.
+const (
+	querySet     = `"#<>`
+	pathSet      = querySet + "?^`{}"
+	userinfoSet  = pathSet + `/:;=@[\]|`
+	componentSet = userinfoSet + "$%&+,"
+)
+
+// percentEncoder returns an encoding that escapes control characters, non-ASCII bytes and the bytes in set, and writes each space as given.
+func percentEncoder(set, space string) func(string) string {
+	const hex = "0123456789ABCDEF"
+	return func(text string) string {
+		out := make([]byte, 0, len(text))
+		for _, c := range []byte(text) {
+			switch {
+			case c == ' ':
+				out = append(out, space...)
+			case c < ' ' || c > '~' || strings.IndexByte(set, c) >= 0:
+				out = append(out, '%', hex[c>>4], hex[c&15])
+			default:
+				out = append(out, c)
+			}
+		}
+		return string(out)
+	}
+}
 
 // Redactor returns the redactor for the values of the function's secrets, or nil if it has none.
 func (s *SecretSnapshot) Redactor(ctx context.Context) (*Redactor, error) {
 	if len(s.names) == 0 || s.redactor != nil {
 		return s.redactor, nil
 	}
-	type occurrence struct{ text, reference string }
+	type occurrence struct {
+		text, name string
+		encoding   int
+	}
 	var all []occurrence
 	for _, name := range s.names {
 		text, err := s.Get(ctx, name)
@@ -70,13 +111,19 @@ func (s *SecretSnapshot) Redactor(ctx context.Context) (*Redactor, error) {
 			return nil, errcode.From(err)
 		}
 		for i, encode := range encodings {
-			all = append(all, occurrence{encode(text), referenceMark + string(rune('0'+i)) + name + ";"})
+			if encoded := encode(text); i == 0 || encoded != text {
+				all = append(all, occurrence{encoded, name, i})
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b occurrence) int { return cmp.Compare(len(b.text), len(a.text)) }) // longest first, because one secret may contain another
 	masks, references := []string(nil), []string{referenceMark, referenceMark + referenceMark}
+	level := s.fabric.FeatureLevel()
 	for _, o := range all {
-		masks, references = append(masks, o.text, "***"), append(references, o.text, o.reference)
+		masks = append(masks, o.text, "***")
+		if o.encoding < legacyEncodings || level >= allEncodingsLevel {
+			references = append(references, o.text, referenceMark+string(rune('0'+o.encoding))+o.name+";")
+		}
 	}
 	s.redactor = &Redactor{strings.NewReplacer(masks...), strings.NewReplacer(references...)}
 	return s.redactor, nil
