@@ -246,3 +246,26 @@ func TestReadsWaitAfterADrop(t *testing.T) {
 		}
 	})
 }
+
+// TestRedefinedIndexIsRebuiltOnce changes an index in one step, as a location sees it that receives its drop and its creation together.
+func TestRedefinedIndexIsRebuiltOnce(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		p.define("copy", `FOR o IN orders RETURN o`)
+		define := func(name, field string) fabric.Index {
+			p.check(matview.DefineIndex(p.Context(), p.fabric, "copy", fabric.IndexSpec{Name: name, Type: "fulltext", Fields: []string{field}})) // this type has defaults
+			settled()
+			coll, _ := p.fabric.Collection("copy")
+			x, _ := coll.IndexNamed("words")
+			return x
+		}
+		define("words", "a")
+		rebuilt := define("words", "b")
+		if !slices.Equal(rebuilt.Fields, []string{"b"}) {
+			t.Errorf("the index is stale: %+v", rebuilt)
+		}
+		if define("other", "c").Number != rebuilt.Number {
+			t.Error("an unchanged index was rebuilt")
+		}
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // retryPolicy returns the delays after consecutive failures.
@@ -184,16 +185,16 @@ func (v *view) reconcileIndexes(ctx context.Context) error {
 	}
 	var errs error
 	for _, x := range coll.Indexes {
-		if _, ok := wanted[x.Name]; !ok {
+		if spec, ok := wanted[x.Name]; ok && value.Identical(schema.IndexValue(spec.Normal()), schema.IndexValue(x.IndexSpec)) {
+			delete(wanted, x.Name)
+		} else {
 			_, err := v.fabric.DropIndex(ctx, v.name, x.Name)
 			errs = errors.Join(errs, err)
 		}
 	}
-	for name, x := range wanted {
-		if _, exists := coll.IndexNamed(name); !exists {
-			_, _, err := v.fabric.CreateIndex(ctx, v.name, x)
-			errs = errors.Join(errs, err)
-		}
+	for _, x := range wanted {
+		_, _, err := v.fabric.CreateIndex(ctx, v.name, x)
+		errs = errors.Join(errs, err)
 	}
 	return errs
 }
