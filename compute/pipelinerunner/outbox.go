@@ -147,7 +147,12 @@ func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 		if err != nil || backlog > 0 || upto < d.DeployedAt+retireInterval.Milliseconds() || r.reportExpired(ctx) != nil {
 			continue
 		}
+		stored, revision, err := FindRevision(r.Fabric, d.Name)
+		if err != nil || stored == nil || *stored != *d {
+			continue // the former sinks of a later deployment may still get rows
+		}
 		change := fabric.NewWrite(fabric.Update, Collection, d.Name, value.Object(value.Member{Name: "sends", Value: value.String("")}))
+		change.IfRev = revision
 		if _, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}}); err == nil {
 			return
 		}

@@ -137,7 +137,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 		return err // removeObsolete runs after each snapshot
 	}
 	successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id })
-	if successor < 0 && old.id != "" {
+	if successor < 0 {
 		err = dropLocalStates(ctx, r.cfg.Fabric, old.id)
 	}
 	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
