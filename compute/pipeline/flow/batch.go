@@ -49,7 +49,7 @@ func (s *batches) open(at int64) batch {
 	if dec := s.decode(cell); found {
 		return dec.batch()
 	}
-	return batch{id: s.r.nextSequence(), start: at}
+	return batch{id: s.r.nextSequence(), start: at, last: at}
 }
 
 func (s *batches) store(b batch) {

@@ -139,3 +139,12 @@ func TestSkippedSnapshotsAreAFault(t *testing.T) {
 		t.Errorf("rows %q, faults %v", rows, faults)
 	}
 }
+
+func TestBatchBefore1970HasTheTimeOfItsLatestEvent(t *testing.T) {
+	t.Parallel()
+	run := compile(t, `CREATE STREAM s (at LONG) WITH (event.time = 'at'); INSERT INTO o SELECT count() AS n, eventTimestamp() AS t FROM s WINDOW TUMBLING_LENGTH(2);`).New()
+	rows, faults := do(run, 0, event(1, `{"at": -2000}`), event(1, `{"at": -1000}`))
+	if !slices.Equal(rows, []string{`o{"n":2,"t":-1000}`}) {
+		t.Errorf("%q, %v", rows, faults)
+	}
+}
