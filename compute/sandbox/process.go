@@ -118,7 +118,9 @@ func (p *Process) begin() (r *subprocess, pending pendingCall, err error) {
 func (r *subprocess) begin() pendingCall {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lastCall++
+	if r.lastCall++; r.lastCall == noCall { // the number has wrapped around
+		r.lastCall++
+	}
 	pending := pendingCall{r.lastCall, make(chan frame, 1), make(chan struct{})}
 	r.calls[pending.number] = pending
 	return pending
