@@ -349,3 +349,35 @@ func TestDamagedHeader(t *testing.T) {
 		}
 	}
 }
+
+func TestCloseWritesDeferredHeader(t *testing.T) {
+	t.Parallel()
+	f := begin(t, disk.Memory(), encrypted.NewKey())
+	f.Group(func(string) bool { return true }, func(io.ReaderAt, int64) (string, error) { return "a", nil })
+	file, err := f.Create(dir+"/x", "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = file.Write([]byte("not synced"))
+	if err = errors.Join(err, file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got := string(read(t, f, dir+"/x")); got != "not synced" {
+		t.Errorf("the file has %.20q", got)
+	}
+}
+
+// failingStat is a file system whose Stat always fails.
+type failingStat struct{ disk.FS }
+
+func (failingStat) Stat(string) (vfs.FileInfo, error) { return nil, io.ErrNoProgress }
+
+func TestOpenReadWriteKeepsFileIfStatFails(t *testing.T) {
+	t.Parallel()
+	f := begin(t, failingStat{disk.Memory()}, encrypted.NewKey())
+	write(t, f, dir+"/x", []byte("kept"))
+	_, err := f.OpenReadWrite(dir+"/x", "test")
+	if got := string(read(t, f, dir+"/x")); got != "kept" || !errors.Is(err, io.ErrNoProgress) {
+		t.Errorf("the file has %q after error %v", got, err)
+	}
+}

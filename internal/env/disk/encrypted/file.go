@@ -202,10 +202,13 @@ func (w *writer) Preallocate(offset, length int64) error {
 	return w.File.Preallocate(offset+headerBytes, length)
 }
 
-// Close implements vfs.File.
+// Close implements vfs.File. It writes a deferred header, without which the file would be read as plain text.
 func (w *writer) Close() error {
 	defer w.fs.untrackWriter(w)
-	return w.File.Close()
+	if w.writeErr != nil {
+		return w.File.Close()
+	}
+	return errors.Join(w.seal(), w.File.Close())
 }
 
 // Stat implements vfs.File.

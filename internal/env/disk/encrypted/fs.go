@@ -87,7 +87,11 @@ func (f *FS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vf
 
 // OpenReadWrite implements vfs.FS. It supports only files that do not exist yet.
 func (f *FS) OpenReadWrite(name string, c vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
-	if exists, err := disk.Exists(f.FS, name); err != nil || !exists {
+	exists, err := disk.Exists(f.FS, name)
+	if err != nil {
+		return nil, err
+	}
+	if !exists {
 		return f.Create(name, c)
 	}
 	return nil, fmt.Errorf("writing to %s, which exists: %w", name, vfs.ErrUnsupported)
@@ -151,6 +155,12 @@ func (f *FS) Stat(name string) (vfs.FileInfo, error) {
 		return info, err
 	}
 	return sizedInfo{info, info.Size() - headerBytes}, nil
+}
+
+// IsEncrypted reports whether a file is encrypted. It needs no key.
+func IsEncrypted(underlying disk.FS, name string) (bool, error) {
+	number, err := keyNumberOf(underlying, name)
+	return number != 0, err
 }
 
 // keyNumberOf returns the number of the data key of a file, 0 for plain text.
