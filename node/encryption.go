@@ -175,6 +175,10 @@ func ReadEncrypted(file string, e EncryptionConfig, to io.Writer) error {
 			return fmt.Errorf("keys of folder %s: %w", dir, err)
 		}
 		f = encrypted.New(f, ring)
+	} else if needsKey, err := encrypted.IsEncrypted(f, file); err != nil {
+		return err
+	} else if needsKey {
+		return fmt.Errorf("%w: %s is encrypted; give the file that holds its key as --encryption-key-file", ErrConfiguration, file)
 	}
 	in, err := f.Open(file)
 	if err != nil {

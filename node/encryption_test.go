@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/node"
 )
@@ -175,4 +177,25 @@ func TestKeyOfStrandedData(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
 		return err == nil && bytes.Contains(text, []byte("fabric ")) && !bytes.Contains(text, []byte("fabric 77777"))
 	})
+}
+
+func TestReadEncryptedNeedsKey(t *testing.T) {
+	t.Parallel()
+	dir, secret := t.TempDir(), node.NewEncryptionKey()
+	keys, err := encrypted.ParseKeys(secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sealed, plain := filepath.Join(dir, "sealed"), filepath.Join(dir, "plain")
+	files := encrypted.New(disk.Real(), encrypted.NewRing(disk.Real(), dir, keys))
+	if err := errors.Join(disk.WriteAtomic(files, sealed, []byte(marker)), os.WriteFile(plain, []byte(marker), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ file, key, want string }{{sealed, secret, marker}, {sealed, "", ""}, {plain, secret, marker}, {plain, "", marker}} {
+		var out strings.Builder
+		err := node.ReadEncrypted(c.file, node.EncryptionConfig{Key: c.key}, &out)
+		if out.String() != c.want || (err != nil) != (c.want == "") {
+			t.Errorf("%s with key %q: %.40q, %v", c.file, c.key, &out, err)
+		}
+	}
 }
