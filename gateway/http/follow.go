@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -286,7 +287,7 @@ func (q *request) endSocket(socket *websocket.Conn, err error) error {
 			status = websocket.StatusTryAgainLater
 		}
 		reason := reported.Error()
-		_ = socket.Close(status, reason[:min(len(reason), 120)]) // a close frame has room for 123 bytes
+		_ = socket.Close(status, strings.ToValidUTF8(reason[:min(len(reason), 120)], "")) // a close frame has room for 123 bytes of valid UTF-8
 	}
 	return nil
 }
