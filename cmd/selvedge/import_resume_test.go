@@ -247,3 +247,13 @@ func TestImportBisectsRowsOfOneLine(t *testing.T) {
 		t.Errorf("%d documents, want 6: %+v", n, r)
 	}
 }
+
+func TestImportBisectionKeepsWitness(t *testing.T) {
+	t.Parallel()
+	f := newFakeLocation(t)
+	file := write(t, "a.jsonl", `{"n":"poison"}`+"\n"+`{"_key":"witnessed"}`+"\n"+`{"n":"poison"}`+"\n")
+	f.command(t, "import", file, "--to", "c").want(t, exitFailed)
+	if state, err := os.ReadFile(file + stateSuffix); err != nil || !strings.Contains(string(state), "witnessed") {
+		t.Errorf("the state lacks the imported row: %s, %v", state, err)
+	}
+}

@@ -37,7 +37,7 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 			rightSuffix = fmt.Sprintf("-%d", rows[half].index)
 		}
 		right, err := r.send(ctx, first, rows[half:], rightSuffix)
-		return append(left, right...), err
+		return slices.Concat(left, right), err // left may share its array with rows
 	}
 	if err != nil {
 		return nil, err

@@ -154,6 +154,9 @@ func (a *app) streamKeepCommand() *cobra.Command {
 		result, message := map[string]any{"stream": args[0]}, args[0]
 		if len(args) == 2 {
 			result["retention"], message = args[1], message+" keeps messages for "+args[1]
+			if compactGiven {
+				message += " and"
+			}
 		}
 		if compactGiven {
 			result["compact"], message = compact, message+map[bool]string{true: " keeps the last message of each key", false: " does not keep the last message of each key"}[compact]

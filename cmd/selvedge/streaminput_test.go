@@ -81,3 +81,10 @@ func TestInterruptJustAfterTheEndOfInput(t *testing.T) {
 		}
 	})
 }
+
+func TestStreamKeepReportsBothChanges(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{}`) }))
+	defer server.Close()
+	runWith(t, "", nil, "stream", "keep", "s", "30d", "--compact", "--url", server.URL).want(t, exitDone, "for 30d and keeps the last")
+}
