@@ -357,10 +357,10 @@ func (l *Log) store(list []record) error {
 		if fabric.CodeOf(err) != fabric.CollectionNotFound {
 			return err
 		}
-		if err = reserved.Ensure(ctx, f, Collection); err != nil {
+		if err := reserved.Ensure(ctx, f, Collection); err != nil {
 			return fmt.Errorf("collection %s: %w", Collection, err)
 		}
 		l.commits.Add(1)
 	}
-	return err
+	return err // of the last commit, which did not find the collection either
 }
