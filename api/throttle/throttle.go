@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -62,8 +64,16 @@ func (f failures) remainingDelay(now time.Duration) time.Duration {
 	if f.count < freeFailures {
 		return 0
 	}
+	return f.nextAttempt() - now
+}
+
+// nextAttempt returns the time from which another login is allowed.
+func (f failures) nextAttempt() time.Duration {
+	if f.count < freeFailures {
+		return f.last
+	}
 	wait := minDelay << min(f.count-freeFailures, 10)
-	return f.last + min(wait, maxDelay) - now
+	return f.last + min(wait, maxDelay)
 }
 
 // Check runs a login with a password, unless the caller has to wait. Concurrent attempts reveal no more than sequential ones: those that
@@ -115,14 +125,16 @@ func (l *Logins) record(key Key, now time.Duration, succeeded bool) {
 	l.failures[key] = failures{old.count + 1, now}
 }
 
-// evict makes room. It drops the expired entries, and then others until a tenth of the map is free.
+// evict makes room. It drops the expired entries, and then others until a tenth of the map is free. It goes in the order of
+// nextAttempt, so active delays are dropped last.
 func (l *Logins) evict(now time.Duration) {
 	for key, entry := range l.failures {
 		if now-entry.last > failureTTL {
 			delete(l.failures, key)
 		}
 	}
-	for key := range l.failures {
+	byNextAttempt := func(a, b Key) int { return cmp.Compare(l.failures[a].nextAttempt(), l.failures[b].nextAttempt()) }
+	for _, key := range slices.SortedFunc(maps.Keys(l.failures), byNextAttempt) {
 		if len(l.failures) < maxKeys*9/10 {
 			return
 		}

@@ -104,3 +104,21 @@ func TestGuessesAtOnceAreLimited(t *testing.T) {
 		t.Errorf("%d guesses were answered", n)
 	}
 }
+
+func TestEvictionKeepsActiveDelays(t *testing.T) {
+	t.Parallel()
+	var g Logins
+	const delayed = 100
+	for i := range delayed * freeFailures {
+		g.record(Key{byte(i % delayed)}, time.Hour, false)
+	}
+	now := time.Hour + minDelay/2
+	for i := range maxKeys + maxKeys/5 {
+		g.record(KeyOf("", "", "", fmt.Sprint(i), ""), now, false)
+	}
+	for i := range delayed {
+		if g.checkDelay(Key{byte(i)}, now) == nil {
+			t.Fatalf("failures of other users ended the delay of user %d", i)
+		}
+	}
+}
