@@ -184,7 +184,7 @@ func errorFrom(status int, body []byte) *Error {
 	}
 	text := strings.TrimSpace(string(body))
 	if len(text) > maxErrorText {
-		text = text[:maxErrorText] + "..."
+		text = strings.ToValidUTF8(text[:maxErrorText], "") + "..."
 	}
 	if text == "" {
 		text = http.StatusText(status)

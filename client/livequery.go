@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -75,6 +76,9 @@ func (l *LiveQuery) next(ctx context.Context) error {
 			l.rows = *message.Result
 		}
 		for _, c := range message.Changes {
+			if c.At < 0 || c.Remove < 0 || c.Remove > len(l.rows)-c.At {
+				return &brokenMessageError{fmt.Errorf("a change removes %d rows at index %d of a result with %d rows", c.Remove, c.At, len(l.rows))}
+			}
 			l.rows = slices.Replace(l.rows, c.At, c.At+c.Remove, c.Insert...)
 		}
 		return nil

@@ -38,3 +38,17 @@ func TestLiveQuery(t *testing.T) {
 		t.Errorf("the end of the rights is told as %v", err)
 	}
 }
+
+func TestLiveQueryRefusesChangeOutOfRange(t *testing.T) {
+	t.Parallel()
+	for _, change := range []string{`{"at":-1}`, `{"at":3}`, `{"at":1,"remove":-1}`, `{"at":1,"remove":2}`, `{"at":1,"remove":9223372036854775807}`} {
+		c, _ := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write([]byte(`data: {"result":[1,2],"changes":[` + change + "]}\n\n"))
+		})
+		live := c.Live(Query{Text: "RETURN 1"}, 0)
+		if _, err := live.Next(t.Context()); err == nil || !strings.Contains(err.Error(), "not understood") {
+			t.Errorf("%s: %v", change, err)
+		}
+		_ = live.Close()
+	}
+}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+	"unicode/utf8"
 )
 
 func TestRetriesEndWithTheDeadline(t *testing.T) {
@@ -115,5 +117,12 @@ func TestWriteStaysInDoubtAfterABadGateway(t *testing.T) {
 		if _, err := c.Remove(t.Context(), "c", "k", WriteOptions{}); StatusOf(err) != want || tries.Load() != 2 {
 			t.Errorf("502, then %d: %v after %d tries", retried, err, tries.Load())
 		}
+	}
+}
+
+func TestTruncatedErrorIsValidUTF8(t *testing.T) {
+	t.Parallel()
+	if err := errorFrom(502, []byte("a"+strings.Repeat("é", maxErrorText))); !utf8.ValidString(err.Message) {
+		t.Errorf("message %q", err.Message)
 	}
 }
