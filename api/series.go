@@ -83,7 +83,7 @@ func (s *Service) WriteColumns(ctx context.Context, c *Call, collection string, 
 // mayWritePoints refuses points of series that the caller may not write, and fields. A condition has to hold by what names the
 // series alone; it holds for all points then, whatever their values.
 func (c *Call) mayWritePoints(collection string, columns []PointColumns) error {
-	if c.Rights == nil || c.Rights.Collection(collection).ChangesAll() {
+	if c.Rights == nil || c.Rights.Collection(collection).WritesAll() {
 		return nil
 	}
 	to, ok := c.series(collection)

@@ -27,7 +27,6 @@ const (
 	localDate                        // 31.01.2024, 31 Jan 2024
 	quotedNumber                     // "12" in a file that quotes to say that a value is text
 	otherText                        // any other text
-	numValueKinds                    // the number of kinds
 )
 
 // kindSet is a set of value kinds.

@@ -15,6 +15,3 @@ func (r *Rights) Nothing() bool {
 	}
 	return granted == 0 && (r.streams == nil || r.streams.Nothing())
 }
-
-// ChangesAll reports whether the caller may write any document, visible or not.
-func (c *Collection) ChangesAll() bool { return c.right.Has(Write) && c.changesAll }

@@ -23,16 +23,6 @@ func (d DeployRequest) Normalize(c *api.Call, user string) (Deployment, error) {
 	return d.version(user), nil
 }
 
-// CheckCode makes the checks of Normalize, and compiles and loads the code. It changes nothing.
-func (f Verbs) CheckCode(ctx context.Context, c *api.Call, d DeployRequest) error {
-	if err := cmp.Or(c.RequireAdmin(), d.checkOptions(c)); err != nil {
-		return err
-	}
-	fn := d.version(c.Identity.User)
-	_, _, err := f.load(ctx, c, &fn, &d)
-	return err
-}
-
 // check validates a deployment and the objects that it refers to, and fills in its defaults.
 func (f Verbs) check(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	if err := d.checkOptions(c); err != nil {
