@@ -24,7 +24,7 @@ INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages packages-tools vet format lint static test test-full test-units test-planets test-models race race-units race-node race-build stress ci ci-packages
+.PHONY: build install dist packages packages-tools vet format lint static test test-full test-units test-planets test-models test-sim race race-units race-node race-build stress ci ci-packages
 .PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ fuzz clean
 .DEFAULT_GOAL := build
 
@@ -81,35 +81,38 @@ RUNTESTS = $(TESTENV) LINK_CACHE='$(LINK_CACHE)' $(GO) test -toolexec='"$(CURDIR
 GOTEST   = SELVEDGE_BINARY='$(CURDIR)/$(BIN)' $(RUNTESTS)
 # The locations of these stages share one cache of the compiled JavaScript engine, instead of one in each new data folder.
 test-planets stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(CURDIR)/bin/engine
-# These packages start planets and mostly wait for them, so more of their tests run at once than there are cores.
-PLANETS = ./apptest ./node ./cmd/selvedge ./docs
-# These packages saturate the processor and read no real clock, except for the tests that CLOCKED matches.
-MODELS  = ./sim ./codec ./crdt ./geo
+# These packages start planets or servers and mostly wait for them, so more of their tests run at once than there are cores.
+PLANETS = ./apptest ./node ./cmd/selvedge ./docs ./gateway/http
+# These packages saturate the processor and read no real clock.
+MODELS  = ./codec ./crdt ./geo ./compute/circuit ./compute/pipeline/... ./docs/site ./fabric/overlay ./fabric/state ./internal/lint \
+	./placement/... ./query/graph ./query/plan ./query/querytest/... ./replication/plan ./rowfile/...
+# So does the simulator, except for these tests.
 CLOCKED = ^TestSessions
 
 test:
-	@MAKE='$(MAKE)' .ci/stages 'format test-units test-planets' 'test-models & vet'
+	@MAKE='$(MAKE)' .ci/stages 'test-planets test-units' 'format vet test-models & test-sim'
 
 # The same, with all seeds of the random tests.
 test-full:
 	$(MAKE) test TEST_SIZE=full
 
-# This package takes longest. It is named first, so that it does not run alone at the end.
-LONGEST = ./gateway/http
-
-# All other packages, with the house rules of internal/lint.
+# All other packages.
 test-units: build
-	all=$$($(GO) list ./...) && $(GOTEST) -timeout 15m $(LONGEST) $$(echo "$$all" | grep -vxF "$$($(GO) list $(PLANETS) $(MODELS))")
-	$(GOTEST) -timeout 15m -parallel 4 -run '$(CLOCKED)' $(MODELS)
+	all=$$($(GO) list ./...) && $(GOTEST) -timeout 15m $$(echo "$$all" | grep -vxF "$$($(GO) list $(PLANETS) $(MODELS) ./sim)")
+	$(GOTEST) -timeout 15m -parallel 4 -run '$(CLOCKED)' ./sim
 
 # These stories of apptest take the most processor time. They run in CI and in test-full.
 LONG_STORIES = ^Test(Fleet|QueriesOverFlights)$$
 test-planets: build
 	$(GOTEST) -timeout 15m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
 
-# At the low priority that .ci/stages gives it, this target can last as long as the whole run. The simulator's mutants run in CI and in test-full.
+# At the low priority that .ci/stages gives them, the next two targets can last as long as the whole run.
 test-models:
-	$(GOTEST) -timeout 90m -skip '$(CLOCKED)$(if $(CI),,$(if $(filter short,$(TEST_SIZE)),|^TestMutants$$))' $(MODELS)
+	$(GOTEST) -timeout 90m $(MODELS)
+
+# The simulator's mutants run in CI and in test-full.
+test-sim:
+	$(GOTEST) -timeout 90m -skip '$(CLOCKED)$(if $(CI),,$(if $(filter short,$(TEST_SIZE)),|^TestMutants$$))' ./sim
 
 # Repeats the tests RUN of the packages PKG, COUNT times, beside LOAD busy loops.
 stress: build
@@ -135,8 +138,9 @@ RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tet
 RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(RUNTESTS) $(RACEFLAGS) -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
 race: race-units race-node
 
+# gateway/http takes longest. It is named first, so that it does not run alone at the end.
 race-units:
-	$(RACETEST) $(LONGEST) $(RACE)
+	$(RACETEST) ./gateway/http $(RACE)
 
 race-node:
 	$(RACETEST) -parallel 4 ./node
@@ -155,7 +159,7 @@ ci: export SELVEDGE_KILLS ?= 20
 ci:
 	@MAKE='$(MAKE)' .ci/stages \
 		'format test-units test-planets; $(ONE_CORE) & $(CI_FOREGROUND); race-node race-units console' \
-		'$(CI_BACKGROUND) race-build vet static & test-models'
+		'$(CI_BACKGROUND) race-build vet static & test-models test-sim'
 
 # What .ci/run makes. `packages` installs and removes a service, which developers may not want on their own machines.
 ci-packages: CI_FOREGROUND := packages
