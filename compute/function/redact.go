@@ -59,11 +59,8 @@ var encodings = []func(string) string{
 	percentEncoder("\"<>`", "%20"),            // URL.hash
 }
 
-// A location below allEncodingsLevel resolves only the first legacyEncodings encodings, and fails a request that refers to another.
-const (
-	allEncodingsLevel = feature.LargeClasses
-	legacyEncodings   = 3
-)
+// A location below feature.SecretEncodings resolves only the first legacyEncodings encodings, and fails a request that refers to another.
+const legacyEncodings = 3
 
 // The percent-encode sets of the URL Standard, without the bytes that percentEncoder always escapes.
 const (
@@ -121,7 +118,7 @@ func (s *SecretSnapshot) Redactor(ctx context.Context) (*Redactor, error) {
 	level := s.fabric.FeatureLevel()
 	for _, o := range all {
 		masks = append(masks, o.text, "***")
-		if o.encoding < legacyEncodings || level >= allEncodingsLevel {
+		if o.encoding < legacyEncodings || level >= feature.SecretEncodings {
 			references = append(references, o.text, referenceMark+string(rune('0'+o.encoding))+o.name+";")
 		}
 	}

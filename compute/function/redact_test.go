@@ -35,7 +35,7 @@ func snapshotWithSecret(t *testing.T, level uint32, secret string) *function.Sec
 func TestRedactedEncodings(t *testing.T) {
 	t.Parallel()
 	const secret = "a é\"!'()~*+/[{`"
-	for _, level := range []uint32{0, feature.LargeClasses - 1, feature.Current} {
+	for _, level := range []uint32{0, feature.SecretEncodings - 1, feature.Current} {
 		secrets := snapshotWithSecret(t, level, secret)
 		redactor, err := secrets.Redactor(t.Context())
 		if err != nil {

@@ -72,9 +72,11 @@ const (
 	IdleHeartbeats = 25
 	// LargeClasses compiles schemas whose patterns repeat a large character class many times, such as \p{L}{1,50}.
 	LargeClasses = 26
+	// SecretEncodings resolves the secrets of a queued request in the encodings of all parts of a URL.
+	SecretEncodings = 27
 
 	// Current is the level of this program.
-	Current = LargeClasses
+	Current = SecretEncodings
 )
 
 // levelInfo describes a level in error messages.
@@ -114,6 +116,8 @@ var table = [Current + 1]levelInfo{
 
 	IdleHeartbeats: {name: "the suspension of idle heartbeats"},
 	LargeClasses:   {name: "schema patterns that repeat large character classes", risk: "would refuse all writes to the collection"},
+
+	SecretEncodings: {name: "secrets in all URL encodings"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
